@@ -5,6 +5,7 @@
 import type {
   BusReply,
   BusSubscription,
+  FurtherReplies,
   Handler,
   Inbound,
   MessageBus,
@@ -139,8 +140,10 @@ export class PausableBus implements MessageBus {
     return true;
   };
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
-    return this.#stall.after(this.#inner.request(subject, payload, timeout));
+  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
+    const paused = further &&
+      { ...further, receive: (reply: Uint8Array) => this.#stall.enter(() => further.receive(reply)) };
+    return this.#stall.after(this.#inner.request(subject, payload, timeout, paused));
   }
 
   flush(): Promise<void> {

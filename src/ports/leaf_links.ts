@@ -22,6 +22,8 @@ export interface LeafConnectionState {
   readonly name: string;
   /** The JetStream domain of a leaf node; empty for a hub, and without one. */
   readonly domain: string;
+  /** The cluster of a leaf node; empty for a hub, and without one. */
+  readonly cluster: string;
   readonly isHub: boolean;
   readonly account: string;
   readonly address: string;

@@ -45,6 +45,12 @@ export type BusReply =
   | { readonly kind: "timeout" }
   | { readonly kind: "disconnected" };
 
+/** Receives the replies that follow a request's first one within `duration`. Only the embedded server's buses report them. */
+export interface FurtherReplies {
+  readonly duration: Millis;
+  receive(payload: Uint8Array): void;
+}
+
 /** An encoded subject, which hot paths reuse. */
 export type SubjectBytes = Uint8Array;
 
@@ -118,7 +124,7 @@ export interface MessageBus {
    * Publishes with a private reply subject and waits for the first reply. Never rejects. A bus with {@link publishAs}
    * accepts wildcard tokens in `subject`, because a JetStream API subject can end with a filter.
    */
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply>;
+  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply>;
 
   /**
    * Resolves when NATS has processed everything sent before, subscriptions included; rejects when the connection breaks.

@@ -73,10 +73,12 @@ export const Feature = {
   idCutoffs: 5,
   /** A mirror or source records by how much its origin's clock was set back at its position. */
   originSetbacks: 5,
-  /** A mirror or source records the creation time of its origin. */
+  /** A mirror or source records the creation time of its origin, and a source that it was restarted. */
   originIdentities: 5,
   /** Message ids that differ in bytes that are not UTF-8, or in Unicode spaces at their ends, are no duplicates. */
   exactIds: 5,
+  /** A correction can move a stream's newest timestamp forward. */
+  timeSkips: 5,
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];

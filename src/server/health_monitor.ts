@@ -14,6 +14,7 @@ import { type Durable, durablesOf, type Machine, missedBy } from "../streaming/m
 import type { Recorder } from "./replica/mod.ts";
 import type { RefusedPublishes } from "./publish/mod.ts";
 import { Pauses } from "../ports/time_slices.ts";
+import { sharedDomains } from "./shared_domains.ts";
 
 /** A directory that this server writes to, with its disk's free space. */
 export interface Place extends DiskSpace {
@@ -109,9 +110,11 @@ export class HealthMonitor {
     const { problem } = this.#deps.deadLetters;
     const letters = machine.leading && problem !== "" ? [problem] : [];
     const leaves = this.#deps.leaves?.();
-    const links = leaves === undefined
-      ? []
-      : [...leaves.remotes().flatMap(remoteText), ...dropText(leaves, clock.now())];
+    const links = leaves === undefined ? [] : [
+      ...leaves.remotes().flatMap(remoteText),
+      ...dropText(leaves, clock.now()),
+      ...sharedDomains(leaves.connections(), machine.state),
+    ];
     const own = [...low, ...links, ...this.#deps.processWarnings?.(machine.leading) ?? []];
     const warnings = [...own.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };

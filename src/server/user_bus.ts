@@ -9,6 +9,7 @@ import type { LimitedLog } from "../ports/limited_log.ts";
 import type {
   BusReply,
   BusSubscription,
+  FurtherReplies,
   Handler,
   MessageBus,
   NatsEndpoint,
@@ -107,11 +108,11 @@ export class UserBus implements MessageBus {
     return this.#permits(subject, this.#isJetStreamClient) && this.#inner.publishRequest(subject, reply, payload);
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
+  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
     if (!this.#permits(encoder.encode(subject), this.#isJetStreamClient)) {
       return Promise.resolve({ kind: "no responders" });
     }
-    return this.#inner.request(subject, payload, timeout);
+    return this.#inner.request(subject, payload, timeout, further);
   }
 
   flush(): Promise<void> {

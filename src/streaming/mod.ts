@@ -105,6 +105,7 @@ export {
   type StreamSummary,
   summaryOf,
   timeAtPosition,
+  wasRestarted,
 } from "./streams/mod.ts";
 export {
   ChannelContents,

@@ -1,6 +1,7 @@
 /** A hub mirrors and sources the streams of a site over a leaf connection. One of the two is a real nats-server. */
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
+import { eventually } from "../support/deadline.ts";
 import { versions } from "../support/processes/go_mesh.ts";
 import { isAtLeast, Peer } from "../support/processes/leaf_peer.ts";
 import { freePort } from "../support/ports.ts";
@@ -64,4 +65,31 @@ for (const [version, path] of Object.entries(versions)) {
       }
     });
   }
+}
+
+for (const [version, path] of Object.entries(versions)) {
+  if (!isAtLeast(path, 14)) continue;
+  scenario(`a hub that is imported from nats-server (${version}) under load copies nothing twice`, async (fixture) => {
+    const leafPort = freePort();
+    const leaves = `host: 127.0.0.1, port: ${leafPort}`;
+    const former = await new Peer(fixture, "hub", leaves, path).start();
+    const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}" }]`;
+    const site = await new Peer(fixture, "site", remotes, path).start();
+    await site.add({ name: "Q", retention: "workqueue" });
+    await former.add({ name: "C", sources: [{ name: "Q", domain: "site" }] });
+    await site.until("Q", "consumer_count", 1);
+    // nats-server asks for acks only when it is idle, or after 1,000 messages.
+    let [count, isLoaded] = [0, true];
+    const load = (async () => {
+      while (isLoaded) await jetstream(site.connection).publish("Q", String(++count));
+    })();
+    const { streams } = await jetstreamManager(former.connection);
+    await eventually(async () => (await streams.info("C")).state.messages > 20 || undefined, "the first copies");
+    await former.kill();
+    isLoaded = false;
+    await load;
+    const hub = await new Peer(fixture, "hub", leaves).start();
+    await site.until("Q", "messages", 0);
+    assert.equal((await (await jetstreamManager(hub.connection)).streams.info("C")).state.messages, count);
+  });
 }

@@ -1,13 +1,13 @@
 /**
  * The time at which the origin stored a mirrored or sourced message: an extra MsgProto field, directly after the subject,
- * which other readers skip. A standalone server records a copy's position after its messages, and a crash in between must
- * not lose this time.
+ * which other readers skip. It is the evidence that a repeated delivery was copied. A standalone server records a copy's
+ * position after its messages, so its recovery needs the field too.
  */
 import { VarintReader, writeVarint } from "../bytes/varint.ts";
 import type { Offset } from "../units.ts";
 
-/** Field 101, a varint in microseconds. */
-const TAG = 101 << 3;
+/** Field 102, a varint in microseconds. */
+const TAG = 102 << 3;
 /** The maximum size of the field. */
 export const ORIGIN_TIME_BYTES = 2 + 8;
 

@@ -34,6 +34,11 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
     code: "node_silent",
     remedy: "Wait until it has stopped, and start it again. Do not stop another node before that.",
   },
+  {
+    pattern: /^(node ".*?": )?unrelated leaf nodes /,
+    code: "configuration",
+    remedy: "Stop the one that was replaced, or give each its own domain and source.",
+  },
   { pattern: /^node ".*?": the certificate /, code: "configuration", remedy: "Renew it, and reload that node." },
   {
     pattern: /^node .* cannot reach node /,

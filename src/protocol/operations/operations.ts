@@ -326,7 +326,7 @@ export interface IdentifyOrigin {
   readonly created: number;
 }
 
-/** The channel's newest message has a future timestamp because a clock was ahead. New timestamps restart at `time`. */
+/** The channel's newest message has a future timestamp. New timestamps continue from `time`. */
 export interface CorrectTime {
   readonly kind: "correct time";
   readonly channel: string;

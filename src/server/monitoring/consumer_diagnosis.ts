@@ -47,7 +47,9 @@ function deliveryCause(server: Monitored, consumer: Consumer, condition: Conditi
         level: "warning",
         cause: `max_ack_pending (${config.max_ack_pending}) is reached, so no new message is sent. ` +
           `${oldestText(consumer, condition)}${undeliveredText(condition)}`,
-        remedy: "Make the worker acknowledge or terminate that message, or raise max_ack_pending.",
+        remedy: config.sourcing === true
+          ? 'Run "doctor" on the server of the mirror or source that it serves. Do not acknowledge these messages.'
+          : "Make the worker acknowledge or terminate that message, or raise max_ack_pending.",
       };
     case "unasked":
       if (isUncollected(server, consumer)) return uncollectedCause(condition);
@@ -76,8 +78,9 @@ function uncollectedCause(condition: Condition): Cause {
   return {
     code: "no_subscriber",
     level: "warning",
-    cause: `The mirror or source that it serves is not connected.${undeliveredText(condition)}`,
-    remedy: 'Restore the connection to the server of that stream, and run "doctor" there. If that stream is gone for ' +
+    cause: `The mirror or source that it serves is not connected, or has stopped.${undeliveredText(condition)}`,
+    remedy:
+      'Run "doctor" on the server of that stream, after restoring any lost connection. If that stream is gone for ' +
       'good, remove this consumer with "nats consumer rm".',
   };
 }

@@ -3,6 +3,7 @@ import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { MILLISECOND, SECOND } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
+import { shellWord } from "../../protocol/shell_word.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Stream } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
@@ -61,11 +62,14 @@ function copyText({ config }: Stream, { name, external }: Source): string {
 
 /** The step that copies a replaced origin. A mirror's messages may exist nowhere else. */
 function restartText({ account, config }: Stream, { name, external }: Source): string {
-  if (config.mirror !== undefined) return "keep this mirror for its messages, and create one with another name";
+  if (config.mirror !== undefined) {
+    const seal = `nats stream seal ${shellWord(config.name)}`;
+    return `keep this mirror for its messages, and create one with another name. When that copies, run "${seal}"`;
+  }
   const domain = /^\$JS\.([^.]+)\.API$/.exec(external?.api ?? "")?.[1];
-  const option = domain === undefined ? "" : ` --domain ${JSON.stringify(domain)}`;
-  const stream = JSON.stringify(qualifiedName(account, config.name));
-  return `run "source reset" with the arguments ${stream} ${JSON.stringify(name)}${option}`;
+  const option = domain === undefined ? "" : ` --domain ${shellWord(domain)}`;
+  const stream = shellWord(qualifiedName(account, config.name));
+  return `run "nats-streaming-server source reset ${stream} ${shellWord(name)}${option}"`;
 }
 
 /** What may be wrong with a copy that is running. */
@@ -89,7 +93,7 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
       level: "warning",
       cause: `${copyText(stream, source)} has continued after message ${unverified}, and cannot tell whether the ` +
         "origin was replaced.",
-      remedy: `If it was, ${restartText(stream, source)}. ${allow} This warning ends after an hour.`,
+      remedy: `${allow} This warning ends after an hour. If the origin was replaced, ${restartText(stream, source)}.`,
     });
   } else if (isUnidentified) {
     const cause = `${copyText(stream, source)} cannot always tell whether the origin was replaced.`;

@@ -65,7 +65,10 @@ export function isAhead({ lastTimestamp }: Times, now: Nanos): boolean {
   return lastTimestamp - now > MAX_AHEAD && now > EARLIEST_NOW;
 }
 
-/** Resets the channel's newest timestamp, so that later messages get their actual publish time again. */
+/**
+ * Resets the channel's newest timestamp, so that later messages get their actual publish time again. With
+ * `Feature.timeSkips` it may also move forward.
+ */
 export function correctTime(context: Context, { channel: name, time }: CorrectTime): Outcome {
   const channel = context.state.channels.get(name);
   if (channel === undefined) return refused(Text.unknownChannel);
@@ -76,6 +79,6 @@ export function correctTime(context: Context, { channel: name, time }: CorrectTi
       `${channelTitle(name)}: its newest message is ${ahead} s ahead of the clock; later messages get the clock's time`,
     );
     channel.lastTimestamp = time;
-  }
+  } else if (channel.stream !== undefined && supports(channel.stream, Feature.timeSkips)) channel.lastTimestamp = time;
   return { kind: "done" };
 }

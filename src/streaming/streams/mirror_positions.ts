@@ -127,6 +127,15 @@ export function setUntimedPosition(origins: Map<string, number>, origin: string,
   origins.set(origin, sequence);
 }
 
+/** Returns the key in `Stream.origins` that exists once a source was restarted. Needs `Feature.originIdentities`. */
+function restartedKey(origin: string): string {
+  return `${origin}/restarted`;
+}
+
+export function wasRestarted({ origins }: Stream, origin: string): boolean {
+  return origins.get(origin) === 0 || origins.has(restartedKey(origin));
+}
+
 export function restartSource(context: Context, operation: RestartSource): Outcome {
   const { origin, position } = operation;
   const channel = context.state.channels.get(operation.channel);
@@ -139,6 +148,7 @@ export function restartSource(context: Context, operation: RestartSource): Outco
   checkpoint(context, channel);
   // If a crash keeps only the first record, the source still starts at the beginning.
   const keys = [origin, timeKey(origin)];
+  if (supports(channel.stream, Feature.originIdentities)) keys.push(restartedKey(origin));
   for (const key of keys) origins.set(key, 0);
   recordOrigins(context, channel, keys);
   return { kind: "done" };

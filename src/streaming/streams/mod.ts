@@ -39,6 +39,7 @@ export {
   restoreSourcePosition,
   setUntimedPosition,
   timeAtPosition,
+  wasRestarted,
 } from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";

@@ -1,4 +1,5 @@
 /** A hub that collects the work queue of an edge host, in virtual time. */
+import assert from "node:assert/strict";
 import type { Millis } from "../../../src/protocol/units.ts";
 // Virtual time does not wait for a module that the server loads on demand.
 import "../../../src/server/admin/mod.ts";
@@ -7,6 +8,14 @@ import type { MqttSite, SiteNode } from "../../support/mqtt/mqtt_site.ts";
 
 export const HUB = `leafnodes { port: 7422, authorization { user: shop, password: right } }`;
 export const ALL = { name: "ALL", sources: [{ name: "OUTBOX", external: { api: "$JS.shop.API" } }] };
+export const MIRROR = { name: "ALL", mirror: ALL.sources[0] };
+export const HOUR = 3_600_000_000_000n;
+
+/** Returns a copy like `copy` whose origin has further settings. */
+export function withOrigin(copy: object, settings: object): object {
+  const origin = { ...ALL.sources[0], ...settings };
+  return copy === ALL ? { ...ALL, sources: [origin] } : { ...MIRROR, mirror: origin };
+}
 
 export function edgeConfig(password = "right"): string {
   return `jetstream { store_dir: "/data", domain: shop }
@@ -81,4 +90,29 @@ export async function recreateOutbox(edge: SiteNode, settings: object): Promise<
 export function startDenyingEdge(site: MqttSite): Promise<SiteNode> {
   const denying = edgeConfig().replace('" }]', '", deny_imports: ["$JS.shop.API.STREAM.>"] }]');
   return site.startOther("shop", `${denying}\nstreaming { id: shop }`);
+}
+
+/** Returns the payloads of the hub's copy and of the edge host's stream. */
+export async function payloadsAt(hub: SiteNode, edge: SiteNode): Promise<string[]> {
+  return [await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")];
+}
+
+export async function causesAt(node: SiteNode): Promise<string[]> {
+  return (await admin(node, "doctor.info")).findings.map(({ cause }: { cause: string }) => cause);
+}
+
+/** The hub's copy has connected to the edge host's empty work queue. */
+export async function connected(site: MqttSite, copy: object) {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", copy);
+  await site.sleep(RECONNECT);
+  return { hub, edge };
+}
+
+/** Deletes the consumer of the hub's copy, which makes that reconnect. */
+export async function deleteConsumer(site: MqttSite, edge: SiteNode): Promise<void> {
+  const { consumers } = await ask(edge, "$JS.API.CONSUMER.NAMES.OUTBOX", "");
+  const name = consumers.find((each: string) => each.startsWith("JS_"));
+  assert.equal((await ask(edge, `$JS.API.CONSUMER.DELETE.OUTBOX.${name}`, "")).success, true);
+  await site.sleep(RECONNECT);
 }

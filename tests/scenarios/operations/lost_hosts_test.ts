@@ -78,7 +78,7 @@ siteTest("an origin that returns with fewer messages needs one command", { confi
   await site.sleep(RECONNECT);
   assert.match(
     (await admin(hub, "doctor.info")).findings[0].remedy,
-    /"source reset" with the arguments "ALL" "OUTBOX" --domain "shop"/,
+    /"nats-streaming-server source reset ALL OUTBOX --domain shop"/,
   );
   const request = { stream: "ALL", source: "OUTBOX", id: "once" };
   assert.match((await admin(hub, "source.reset", { ...request, domain: "other" })).error, /has no source "OUTBOX" at/);
@@ -234,3 +234,19 @@ for (const retention of ["limits", "interest", "workqueue"]) {
     assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
   });
 }
+
+siteTest(
+  "a source misses nothing of an empty queue that is recreated at its sequence",
+  { config: HUB },
+  async (site) => {
+    const { hub, edge } = await collecting(site);
+    await ask(edge, "$JS.API.STREAM.DELETE.OUTBOX", "");
+    hub.kill();
+    await createOutbox(edge);
+    await ask(edge, "$JS.API.STREAM.PURGE.OUTBOX", { seq: 4 });
+    await order(edge, "d");
+    await replaceDisk(hub, hub.files);
+    await site.sleep(RECONNECT);
+    assert.deepEqual([await payloadsOf(hub, "ALL"), (await admin(hub, "doctor.info")).findings], ["abcd", []]);
+  },
+);

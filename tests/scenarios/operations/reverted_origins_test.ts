@@ -1,26 +1,28 @@
 /** An edge host returns with an older disk, and gives copied sequences to new messages. */
 import assert from "node:assert/strict";
-import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import type { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import {
   admin,
   ALL,
   ask,
+  causesAt,
   collecting,
-  createOutbox,
+  connected,
+  deleteConsumer,
   edgeConfig,
+  HOUR,
   HUB,
+  MIRROR,
   order,
+  payloadsAt,
   payloadsOf,
   RECONNECT,
   recreateOutbox,
   replaceDisk,
-  startDenyingEdge,
   startEdge,
+  withOrigin,
 } from "./edge_site.ts";
-
-const MIRROR = { name: "ALL", mirror: ALL.sources[0] };
-const HOUR = 3_600_000_000_000n;
 
 siteTest("an edge host that returns with an older disk loses no new message", { config: HUB }, async (site) => {
   const { hub, edge } = await collecting(site);
@@ -82,8 +84,14 @@ for (const [retention, early] of REVERTS) {
     await site.sleep(RECONNECT);
     await order(edge, "xyz");
     await site.sleep(RECONNECT);
-    assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")], ["abcdef", `${early}xyz`]);
-    assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /keep this mirror/);
+    assert.deepEqual(await payloadsAt(hub, edge), ["abcdef", `${early}xyz`]);
+    assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /keep this mirror.*"nats stream seal ALL"/);
+    await ask(hub, "$JS.API.STREAM.CREATE.NEW", { ...MIRROR, name: "NEW" });
+    await site.sleep(RECONNECT);
+    await ask(hub, "$JS.API.STREAM.UPDATE.ALL", { ...MIRROR, sealed: true });
+    await site.sleep(RECONNECT);
+    assert.deepEqual([await payloadsOf(hub, "NEW"), ...await payloadsAt(hub, edge)], [`${early}xyz`, "abcdef", ""]);
+    assert.deepEqual([await causesAt(hub), await causesAt(edge)], [[], []]);
   });
 }
 
@@ -138,7 +146,7 @@ for (const retention of ["workqueue", "interest"]) {
       await replaceDisk(hub, hub.files.afterKill());
       await site.sleep(RECONNECT);
       const expected = copy === ALL ? ["abcdefghi", ""] : ["abcdef", "ghi"];
-      assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")], expected);
+      assert.deepEqual(await payloadsAt(hub, edge), expected);
       // The error stays while the mirror retries.
       for (let i = 0; copy !== ALL && i < 30; i++, await site.sleep(400)) {
         assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /keep this mirror/);
@@ -147,19 +155,25 @@ for (const retention of ["workqueue", "interest"]) {
   }
 }
 
-siteTest(
-  "a source notices a reverted limits origin whose message at the position is gone",
-  { config: HUB },
-  async (site) => {
-    const { hub, edge } = await reverted(site, "limits", ALL);
-    edge.setClockError(0n);
-    await order(edge, "gh-i");
-    await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq: 6 });
-    await replaceDisk(hub, hub.files.afterKill());
-    await site.sleep(RECONNECT);
-    assert.match((await admin(hub, "doctor.info")).findings[0].remedy, /source reset/);
-  },
-);
+for (const [copy, clockError, isPurged] of [[ALL, 0n, true], [ALL, -HOUR, false], [MIRROR, -HOUR, false]] as const) {
+  const kind = `${isPurged ? "purged " : ""}${copy === ALL ? "source" : "mirror"}`;
+  siteTest(
+    `a ${kind} notices a reverted limits origin without the last copied message`,
+    { config: HUB },
+    async (site) => {
+      const { hub, edge } = await reverted(site, "limits", copy);
+      edge.setClockError(clockError);
+      await order(edge, "g--i");
+      for (const seq of [5, 6]) await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq });
+      edge.kill();
+      await replaceDisk(hub, hub.files.afterKill());
+      if (isPurged) await ask(hub, "$JS.API.STREAM.PURGE.ALL", "");
+      await replaceDisk(edge, edge.files);
+      await site.sleep(RECONNECT);
+      assert.match((await causesAt(hub)).join(), /the origin stream was recreated or restored/);
+    },
+  );
+}
 
 for (const copy of [ALL, MIRROR]) {
   const kind = copy === ALL ? "source" : "mirror";
@@ -190,7 +204,7 @@ for (const copy of [ALL, MIRROR]) {
         await order(edge, "def");
         await replaceDisk(hub, hub.files);
         await site.sleep(RECONNECT);
-        const [copied, left] = [await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")];
+        const [copied, left] = await payloadsAt(hub, edge);
         const stops = isReverted && copy === MIRROR && before !== "a";
         assert.deepEqual([copied, left], stops ? [before, "def"] : [`${isReverted ? before : "abc"}def`, ""]);
         outcomes.add(before);
@@ -200,82 +214,67 @@ for (const copy of [ALL, MIRROR]) {
   }
 }
 
-/** The hub has copied `payloads`, but the origin has no ack for them, and has deleted the last one. */
-async function unacknowledged(site: MqttSite, copy: object, payloads: string) {
-  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
-  await ask(hub, "$JS.API.STREAM.CREATE.ALL", copy);
-  await site.sleep(RECONNECT);
-  site.cut.add("a>shop");
-  await order(edge, payloads);
-  await site.until(async () => await payloadsOf(hub, "ALL") === payloads);
-  await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq: payloads.length });
-  assert.equal(await payloadsOf(edge, "OUTBOX"), payloads.slice(0, -1));
-  edge.kill();
-  site.cut.clear();
-  return { hub, edge };
-}
+for (const copy of [ALL, MIRROR]) {
+  const [kind, expected] = copy === ALL ? ["source", ["abcdefghij", ""]] : ["mirror", ["abcdef", "ghij"]];
 
-async function resume(site: MqttSite, hub: SiteNode, edge: SiteNode): Promise<string[]> {
-  await replaceDisk(edge, edge.files);
-  await site.sleep(RECONNECT);
-  await order(edge, "z");
-  await site.sleep(RECONNECT);
-  return [await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")];
-}
-
-const LOST_ACKS = [[ALL, false, "abcz"], [ALL, true, "abcabz"], [MIRROR, false, "abcz"], [
-  MIRROR,
-  true,
-  "abcz",
-]] as const;
-
-for (const [copy, restarts, expected] of LOST_ACKS) {
-  const kind = `${restarts ? "restarted " : ""}${copy === ALL ? "source" : "mirror"}`;
-  siteTest(`a ${kind} holds "${expected}" after a lost ack and a deletion`, { config: HUB }, async (site) => {
-    const { hub, edge } = await unacknowledged(site, copy, "abc");
-    if (restarts) await hub.restart();
-    assert.deepEqual(await resume(site, hub, edge), [expected, ""]);
-    assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
-  });
-}
-
-siteTest("a mirror without evidence stops until the operator vouches for its origin", { config: HUB }, async (site) => {
-  const { hub, edge } = await unacknowledged(site, MIRROR, "abc");
-  await ask(hub, "$JS.API.STREAM.PURGE.ALL", "");
-  await hub.restart();
-  assert.deepEqual(await resume(site, hub, edge), ["", "abz"]);
-  const [{ cause }] = (await admin(hub, "doctor.info")).findings;
-  const [, subject, request] = /nats request '(\S+)' '(\S+)'/.exec(cause)!;
-  assert.equal((await ask(edge, subject!, request!)).error, undefined);
-  await site.sleep(RECONNECT);
-  assert.equal(await payloadsOf(hub, "ALL"), "z");
-  assert.deepEqual((await admin(hub, "doctor.info")).findings, []);
-});
-
-siteTest(
-  "a queue that has lost the consumer keeps the messages before opt_start_seq",
-  { config: HUB },
-  async (site) => {
-    const [hub, edge] = [site.nodes[0]!, await startDenyingEdge(site)];
-    await createOutbox(edge);
+  siteTest(`a ${kind} notices a reverted origin whose timestamps stood still`, { config: HUB }, async (site) => {
+    const { hub, edge } = await connected(site, copy);
     await order(edge, "abc");
-    await ask(hub, "$JS.API.STREAM.CREATE.ALL", { ...ALL, sources: [{ ...ALL.sources[0], opt_start_seq: 3 }] });
+    await site.sleep(1_000);
+    const older = edge.files.afterKill();
+    edge.setClockError(-30_000_000_000n);
+    await order(edge, "def");
+    await site.until(async () => await payloadsOf(hub, "ALL") === "abcdef");
+    hub.kill();
+    await replaceDisk(edge, older);
+    await order(edge, "ghij");
+    await replaceDisk(hub, hub.files);
     await site.sleep(RECONNECT);
-    const deleteConsumer = async (node: SiteNode) => {
-      const [name] = (await ask(node, "$JS.API.CONSUMER.NAMES.OUTBOX", "")).consumers;
-      await ask(node, `$JS.API.CONSUMER.DELETE.OUTBOX.${name}`, "");
-      await site.sleep(RECONNECT);
+    assert.deepEqual(await payloadsAt(hub, edge), expected);
+  });
+
+  siteTest(`a ${kind} notices that the user's consumer is reverted during a session`, { config: HUB }, async (site) => {
+    const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+    const consumer = { name: "own", deliver_subject: "deliver.own" };
+    const config = {
+      ...consumer,
+      durable_name: "own",
+      ack_policy: "flow_control",
+      flow_control: true,
+      idle_heartbeat: 1e9,
     };
-    await deleteConsumer(edge);
+    await ask(edge, "$JS.API.CONSUMER.CREATE.OUTBOX.own", { stream_name: "OUTBOX", config });
+    await ask(hub, "$JS.API.STREAM.CREATE.ALL", withOrigin(copy, { consumer }));
+    await order(edge, "abc");
+    await site.sleep(RECONNECT);
+    const older = edge.files.afterKill();
+    // The next session has the same number of deliveries as the one on the older disk.
+    await hub.restart();
+    await order(edge, "def");
+    await site.sleep(RECONNECT);
+    await replaceDisk(edge, older);
+    await site.sleep(5_000);
+    await order(edge, "ghij");
+    await site.sleep(RECONNECT);
+    assert.deepEqual(await payloadsAt(hub, edge), expected);
+  });
+
+  siteTest(`a ${kind} acknowledges nothing while two edge hosts have its domain`, { config: HUB }, async (site) => {
+    const { hub, edge } = await connected(site, copy);
+    await order(edge, "abc");
+    await site.sleep(RECONNECT);
+    const twin = await site.startOther("twin", `${edgeConfig()}\nstreaming { id: twin }`);
+    await recreateOutbox(twin, { subjects: ["twin"], retention: "workqueue" });
+    for (const payload of "uvwxyz") await ask(twin, "twin", payload);
+    await site.sleep(RECONNECT);
+    assert.match((await causesAt(hub)).join(), /leaf nodes at .* have the domain "shop", so one is not copied/);
+    await deleteConsumer(site, edge);
     await order(edge, "d");
     await site.sleep(RECONNECT);
-    assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(edge, "OUTBOX")], ["c", "abd"]);
-    assert.match((await admin(hub, "doctor.info")).findings[0].cause, /allow STREAM.INFO .* delete that consumer/);
-    edge.kill(true);
-    const allowing = await site.startOther("shop2", `${edgeConfig()}\nstreaming { id: shop }`);
-    await replaceDisk(allowing, edge.files);
+    assert.match((await causesAt(hub)).join(), /two servers reply for the origin/);
+    assert.deepEqual([...await payloadsAt(hub, edge), await payloadsOf(twin, "OUTBOX")], ["abc", "d", "uvwxyz"]);
+    twin.kill();
     await site.sleep(RECONNECT);
-    await deleteConsumer(allowing);
-    assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(allowing, "OUTBOX")], ["cd", "ab"]);
-  },
-);
+    assert.deepEqual([...await payloadsAt(hub, edge), await causesAt(hub)], ["abcd", "", []]);
+  });
+}

@@ -63,7 +63,9 @@ export class Forgotten extends Error {
 }
 
 /** What a client needs of its connection. */
-export type ClientBus = Pick<MessageBus, "subscribe" | "publish" | "publishRequest" | "request" | "close">;
+export interface ClientBus extends Pick<MessageBus, "subscribe" | "publish" | "publishRequest" | "close"> {
+  request(subject: string, payload: Uint8Array, timeout: number): ReturnType<MessageBus["request"]>;
+}
 
 /** Where clients connect. */
 export interface ClientNet<Bus extends ClientBus> {

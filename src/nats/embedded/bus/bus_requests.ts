@@ -2,7 +2,7 @@
  * The pending requests of a bus. One wildcard subscription receives all replies; the last token identifies the request.
  */
 import type { Clock } from "../../../ports/clock.ts";
-import type { BusReply, BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
+import type { BusReply, BusSubscription, FurtherReplies, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 
 const encoder = new TextEncoder();
@@ -29,7 +29,7 @@ export class BusRequests {
   }
 
   /** As {@link MessageBus.request}. */
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
+  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
     this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#replied(message));
     const token = (++this.#lastToken).toString(36);
@@ -38,6 +38,7 @@ export class BusRequests {
       const settle = (response: BusReply) => {
         this.#waiting.delete(token);
         cancel();
+        if (further !== undefined && response.kind === "reply") this.#listen(token, further);
         resolve(response);
       };
       this.#waiting.set(token, settle);
@@ -49,6 +50,16 @@ export class BusRequests {
   /** Ends all pending requests, because the bus has closed. */
   abandon(): void {
     for (const settle of [...this.#waiting.values()]) settle({ kind: "disconnected" });
+  }
+
+  #listen(token: string, further: FurtherReplies): void {
+    const cancel = this.#clock.wakeAt(this.#clock.now() + further.duration, () => this.#waiting.delete(token));
+    this.#waiting.set(token, (response) => {
+      if (response.kind === "reply") return further.receive(response.payload);
+      if (response.kind !== "disconnected") return;
+      this.#waiting.delete(token);
+      cancel();
+    });
   }
 
   #replied(message: Inbound): void {

@@ -14,6 +14,7 @@ import { Message } from "../messages/message.ts";
 import type {
   BusReply,
   BusSubscription as Listening,
+  FurtherReplies,
   Handler,
   Inbound,
   MessageBus,
@@ -208,8 +209,8 @@ export class InProcessBus implements MessageBus, Target {
     return this.#send(subject, reply, payload, 0, payload.length, 0, none, isPattern);
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
-    return this.#requests.request(subject, payload, timeout);
+  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
+    return this.#requests.request(subject, payload, timeout, further);
   }
 
   caughtUp(subject: Uint8Array): Promise<void> | undefined {

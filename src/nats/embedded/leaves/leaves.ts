@@ -97,6 +97,7 @@ export class Leaves implements LeafTable, LeafRegistry {
       id: leaf.id,
       name: leaf.remoteName,
       domain: leaf.remoteDomain,
+      cluster: leaf.leafCluster,
       isHub: leaf.relation === "hub",
       account: leaf.accountName,
       address: hostPort(leaf.host, leaf.port),

@@ -2,6 +2,7 @@
 import type { Sequence } from "../../../protocol/units.ts";
 import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
 import type { DeliveryInfo } from "./mirror_protocol.ts";
+import type { CopiedMessage } from "./stored_copies.ts";
 
 export interface OriginMessage extends DeliveryInfo {
   readonly subject: Uint8Array;
@@ -20,10 +21,10 @@ export interface MessageSink {
   /** The creation time of the stream that the position refers to; 0 if that is not known. */
   readonly originCreated: Micros;
   readonly isMirror: boolean;
-  /** Whether {@link restart} has set the position to 0. */
+  /** Whether {@link restart} has set the position to 0, so that the configured start no longer applies. */
   readonly wasRestarted: boolean;
-  /** Returns the time of a message that a mirror still holds. Otherwise it returns 0. */
-  storedTime(sequence: Sequence): Promise<Micros>;
+  /** Returns the copy of the origin's message with this sequence, if the stream still has it. */
+  findCopy(sequence: Sequence): Promise<CopiedMessage | undefined>;
   /** Tries to set the position of a source to 0, durably. No message may be waiting. */
   restart(): Promise<void>;
   /** Records the origin's creation time durably. Returns false if that has failed. */

@@ -45,7 +45,7 @@ export class BatchBuilder {
 
   /**
    * `isExact`: every node has `Feature.originTimes` and `Feature.byteTransforms`. `storesTimes`: each message holds its
-   * origin time, for the recovery of a standalone server.
+   * origin time.
    */
   constructor(
     channel: string,

@@ -1,7 +1,7 @@
 /** Creates the consumer of a mirror or source, and gathers the evidence that `origin_check.ts` decides on. */
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { apiTime } from "../read/stored_copy.ts";
+import type { MessageSink } from "./message_sink.ts";
 import {
   apiSubject,
   consumerIn,
@@ -11,6 +11,7 @@ import {
   historyInInfo,
   isNameConflict,
   lastInInfo,
+  messageIn,
   objectIn,
   type OriginConsumer,
   originFilters,
@@ -19,6 +20,7 @@ import {
   timeIn,
 } from "./mirror_protocol.ts";
 import {
+  beginsTooEarly,
   type Continuation,
   continuationOf,
   type CopyProgress,
@@ -27,6 +29,7 @@ import {
   overlaps,
   type Verdict,
   verdictOfInfo,
+  verdictOfMessage,
 } from "./origin_check.ts";
 import {
   CHECK_TIMEOUT,
@@ -37,9 +40,10 @@ import {
   OriginClient,
   type WantedConsumer,
 } from "./origin_client.ts";
-import { firstNewerTime, isNewer, isOtherStream, isRecreated } from "./origin_history.ts";
+import { isOtherStream, isRecreated } from "./origin_history.ts";
 import { surveyOrigin, type SurveyStart } from "./origin_survey.ts";
 import { Predecessors } from "./predecessors.ts";
+import { lastSequenceIn } from "./sequence_search.ts";
 
 const NO_MESSAGE_FOUND = 10037;
 const MISSING: Lookup = { time: undefined, isMissing: true };
@@ -50,6 +54,7 @@ export const NOT_FLOW_CONTROLLED = failure("the consumer's ack policy is not flo
 export interface OriginDependencies extends ClientDependencies {
   /** The consumer of an earlier stream of this name was deleted on the origin. */
   replaced(consumer: string): void;
+  readonly sink: Pick<MessageSink, "isMirror" | "findCopy">;
 }
 
 /** A consumer whose next delivery has the consumer sequence 1. */
@@ -105,7 +110,12 @@ export class OriginApi {
       ? undefined
       : { time: consumer.previousTime, isMissing: consumer.previousTime === undefined };
     const verdict = progress.position === 0 ? "verified" : await this.#check(consumer, progress, previous);
-    const continuation = continuationOf(verdict, { origin, consumer, progress, isInterest: retention === "interest" });
+    const situation = { origin, consumer, progress, isInterest: retention === "interest" };
+    // A work queue refuses this consumer.
+    if (retention === undefined && beginsTooEarly(situation)) {
+      situation.isInterest = await this.#client.sight("end") !== undefined;
+    }
+    const continuation = continuationOf(verdict, situation);
     return { consumer, inbox: made.inbox, continuation };
   }
 
@@ -120,12 +130,12 @@ export class OriginApi {
     return this.#client.deleteConsumer();
   }
 
-  /** Returns the first matching sequence that the origin has from this sequence or time on; Infinity if it has none. */
-  async nextSequence(from: { seq: Sequence } | { start_time: string }): Promise<Sequence | ApiError> {
+  /** Returns the first matching sequence from `from` on that the origin has; Infinity if it has none. */
+  async nextSequence(from: Sequence): Promise<Sequence | ApiError> {
     const filters = originFilters(this.#origin);
     let next = Infinity;
     for (const filter of filters.length === 0 ? [">"] : filters) {
-      const reply = await this.#get({ ...from, next_by_subj: filter });
+      const reply = await this.#get({ seq: from, next_by_subj: filter });
       const error = errorIn(reply);
       if (error === undefined) next = Math.min(next, countIn(objectIn(reply.message).seq));
       else if (error.err_code !== NO_MESSAGE_FOUND) return error;
@@ -147,8 +157,9 @@ export class OriginApi {
     if (history.first > position || (!isOverlapping && !isOtherStream(history, created))) return "verified";
     const held = previous ?? (last < position ? MISSING : await this.#lookUp(position));
     const verdict = verdictOfInfo({ history, last, held }, progress);
-    const isSkipping = verdict === "incomparable" && consumer.start > position;
-    return isSkipping && await this.#holdsNewer(progress) ? "reused" : verdict;
+    return verdict === "incomparable" && consumer.start > position
+      ? this.#compareLast(history.first, progress)
+      : verdict;
   }
 
   /** A consumer shows the message if the origin does not export it. */
@@ -163,13 +174,18 @@ export class OriginApi {
       : { time: undefined, isMissing: sighting !== undefined };
   }
 
-  /** Whether the origin has a message up to the position that is newer than all that were copied. */
-  async #holdsNewer(progress: CopyProgress): Promise<boolean> {
-    const time = firstNewerTime(progress);
-    const next = time === undefined ? Infinity : await this.nextSequence({ start_time: apiTime(time) });
-    if (typeof next !== "number" || next > progress.position || next < (this.#origin.opt_start_seq ?? 1)) return false;
-    // nats-server before 2.11 ignores the time.
-    return isNewer((await this.#lookUp(next)).time ?? 0n, progress);
+  /** Compares the origin's last message up to the position with its copy. */
+  async #compareLast(first: Sequence, progress: CopyProgress): Promise<Verdict> {
+    const { sink } = this.#deps;
+    const start = progress.wasRestarted ? 0 : this.#origin.opt_start_seq ?? 0;
+    const sequence = await lastSequenceIn(Math.max(1, first, start), progress.position, async (from) => {
+      const next = await this.nextSequence(from);
+      return typeof next === "number" ? next : undefined;
+    });
+    const held = sequence === undefined ? undefined : messageIn(await this.#get({ seq: sequence }));
+    if (held === undefined) return "incomparable";
+    const evidence = { known: 0, stored: await sink.findCopy(held.sequence), isMirror: sink.isMirror };
+    return verdictOfMessage(held, evidence, progress);
   }
 
   async #create(progress: CopyProgress, retention: unknown): Promise<Attachment | ApiError> {
@@ -210,7 +226,7 @@ export class OriginApi {
     // The origin may export only the reset, so this request may fail.
     const present = consumerIn(await this.#client.request(subjectOf("CONSUMER.INFO"), undefined, CHECK_TIMEOUT), name);
     if (present?.isDurable === false) return NOT_FLOW_CONTROLLED;
-    const reply = await this.#client.request(subjectOf("CONSUMER.RESET"));
+    const reply = await this.#client.reset(subjectOf("CONSUMER.RESET"));
     const consumer = errorIn(reply) ?? consumerIn(reply, name) ?? NO_CONSUMER;
     if ("err_code" in consumer) return consumer;
     return consumer.isDurable ? { consumer, inbox } : NOT_FLOW_CONTROLLED;

@@ -1,4 +1,5 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
+import { Buffer } from "node:buffer";
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
@@ -8,7 +9,7 @@ export const HEARTBEAT: Millis = 5_000;
 const INACTIVE_THRESHOLD: Millis = 30_000;
 
 /** The remedy for a mirror of a replaced origin. Its messages may exist nowhere else. */
-export const NEW_MIRROR = "keep this mirror for its messages, and create another";
+export const NEW_MIRROR = "keep this mirror for its messages, create another, and then seal this one";
 
 const INVALID_JSON = 10025;
 const CONSUMER_NAME_IN_USE = 10013;
@@ -177,6 +178,18 @@ export function historyInInfo({ created, config, state }: Reply): OriginHistory 
   });
 }
 
+/** What identifies a message of the origin. */
+export interface HeldMessage extends Pick<DeliveryInfo, "sequence" | "time"> {
+  readonly data: Uint8Array;
+}
+
+/** Returns `undefined` unless the reply is a message. */
+export function messageIn({ message }: Reply): HeldMessage | undefined {
+  const { seq, time, data = "" } = objectIn(message);
+  const isValid = countIn(seq) > 0 && timeIn(time) !== 0n && typeof data === "string";
+  return isValid ? { sequence: countIn(seq), time: timeIn(time), data: Buffer.from(data, "base64") } : undefined;
+}
+
 export function timeIn(value: unknown): Nanos {
   return (typeof value === "string" ? parseApiTime(value) : undefined) ?? 0n;
 }
@@ -212,6 +225,8 @@ export interface Status {
   readonly code: number;
   /** In a heartbeat: the consumer sequence of the origin's last delivery. */
   readonly lastNumber: number | undefined;
+  /** In a heartbeat: the stream sequence that the consumer has reached. */
+  readonly lastSequence: Sequence | undefined;
   /** Where the origin waits for a flow control reply. */
   readonly flowSubject: string | undefined;
 }
@@ -221,12 +236,14 @@ const FLOW_SUBJECT = /^(_GR_\.[^.]+\.[^.]+\.)?\$JS\.FC\./;
 
 export function statusIn(headers: string, reply: string): Status {
   const last = /^Nats-Last-Consumer: *(\d+)/mi.exec(headers)?.[1];
+  const reached = /^Nats-Last-Stream: *(\d+)/mi.exec(headers)?.[1];
   // Across a route or a leaf connection, the first release appends `@<inbox>` to the subject that it expects.
   const subject = reply.replace(/^(.*\$JS\.FC\.[^.]+\.[^.]+\.[^.@]+)@.*$/, "$1") ||
     (/^Nats-Consumer-Stalled: *([^ \t-\r]+)/mi.exec(headers)?.[1] ?? "");
   return {
     code: Number(/^NATS\/1\.0 (\d+)/.exec(headers)?.[1] ?? 0),
     lastNumber: last === undefined ? undefined : Number(last),
+    lastSequence: reached === undefined ? undefined : Number(reached),
     flowSubject: FLOW_SUBJECT.test(subject) ? subject : undefined,
   };
 }

@@ -1,5 +1,5 @@
 /** Reads the origin of a mirror or source in sessions, and starts another one after every failure. */
-import type { Cancel, Clock } from "../../../ports/clock.ts";
+import { type Cancel, type Clock, sleep } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { refusalOfExternalApi } from "../../../protocol/jetstream/streams/sources.ts";
@@ -11,7 +11,7 @@ import { OriginApi } from "./mirror_origin.ts";
 import { failure, NEW_MIRROR, type OriginConsumer, originFilters } from "./mirror_protocol.ts";
 import { MirrorSession, type OriginStatus, type SessionDependencies } from "./mirror_session.ts";
 import type { CopyProgress } from "./origin_check.ts";
-import type { ConsumerIdentity } from "./origin_client.ts";
+import { CHECK_TIMEOUT, type ConsumerIdentity } from "./origin_client.ts";
 import { missedCount, type OriginHistory } from "./origin_history.ts";
 import { RecentCopies } from "./recent_copies.ts";
 import type { RequestThrottle } from "./request_throttle.ts";
@@ -21,6 +21,7 @@ const RETRY_LAST: Millis = 10_000;
 /** How long the deletion of the consumer is retried while the origin is unreachable. */
 const REMOVAL_TIMEOUT: Millis = 3_600_000;
 const NOT_IDENTIFIED = failure("the origin's creation time could not be stored");
+const TWO_ORIGINS = failure("two servers reply for the origin: stop one of them, or give it another domain");
 
 export interface ReaderDependencies {
   readonly bus: MessageBus;
@@ -49,6 +50,7 @@ export class MirrorReader {
   #timer: Cancel | undefined;
   /** Incremented by `stop`, so that replies and callbacks of earlier sessions are ignored. */
   #epoch = 0;
+  #isClosed = false;
   #retryAfter = RETRY_FIRST;
   #lastPosition: Sequence = 0;
   readonly status: OriginStatus = { heardAt: undefined, pending: 0, error: undefined, objection: undefined, misses: 0 };
@@ -61,7 +63,16 @@ export class MirrorReader {
     const { bus, clock, nuid } = deps;
     const overdue = (error: ApiError) => void (this.status.error = error);
     this.#api = new OriginApi(
-      { bus, clock, nuid, throttle, overdue, replaced: (name) => sink.replaced(name) },
+      {
+        bus,
+        clock,
+        nuid,
+        throttle,
+        sink,
+        overdue,
+        duplicated: () => this.#refuseTwoOrigins(),
+        replaced: (name) => sink.replaced(name),
+      },
       origin,
       identity,
     );
@@ -88,6 +99,9 @@ export class MirrorReader {
     const connection = await this.#api.connect(progress);
     if (epoch !== this.#epoch) return;
     if ("err_code" in connection) return this.reconnect(connection);
+    // The second server's reply may still be on its way.
+    if (this.status.objection === TWO_ORIGINS) await sleep(this.#deps.clock, CHECK_TIMEOUT);
+    if (epoch !== this.#epoch) return;
     const { consumer, continuation } = connection;
     if (continuation.kind === "stop") return this.reconnect(continuation.error);
     if (continuation.kind === "new stream") return this.#followNewStream(consumer, epoch);
@@ -100,6 +114,12 @@ export class MirrorReader {
     if (epoch !== this.#epoch) return;
     if (!isRecorded) return this.reconnect(NOT_IDENTIFIED);
     this.#session = new MirrorSession(this.#sessionDependencies, connection, progress, continuation.isVerified);
+  }
+
+  #refuseTwoOrigins(): void {
+    if (this.#isClosed) return;
+    this.status.objection = TWO_ORIGINS;
+    this.reconnect();
   }
 
   get #progress(): CopyProgress {
@@ -190,6 +210,7 @@ export class MirrorReader {
 
   /** Stops permanently. */
   close(): void {
+    this.#isClosed = true;
     this.stop();
     this.#api.predecessors.stop();
   }

@@ -5,13 +5,14 @@
  * - Messages are passed on in ascending order, and a sequence is skipped only if the origin has no matching message there.
  * - A flow control reply is sent only after all earlier messages are stored. It is the backpressure on the origin, and
  *   for a durable consumer it is the ack that lets the origin delete those messages.
- * - A delivery up to the copy's position is acknowledged only if it, or a later one, has the time of the message that was
- *   copied under its sequence. A restored origin can have new messages there, with any time.
+ * - A delivery up to the copy's position is acknowledged only if it, or a later one, is the message that was copied
+ *   under its sequence. A restored origin can have new messages there, with any time.
  * - A session never ends because its link is slow: see `mirror_probes.ts`.
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
+import { shellWord } from "../../../protocol/shell_word.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { microsFromNanos } from "../../../streaming/mod.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
@@ -27,8 +28,8 @@ import {
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
-import type { CopyProgress } from "./origin_check.ts";
-import { isNewer, isOtherMessage, isSameMessage } from "./origin_history.ts";
+import { type CopyProgress, verdictOfMessage } from "./origin_check.ts";
+import { isSameMessage } from "./origin_history.ts";
 import type { RecentCopies } from "./recent_copies.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
@@ -37,7 +38,7 @@ const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX 
 const NO_FLOW_CONTROL = failure("flow control replies do not reach the origin: import or allow $JS.FC.>");
 const WITHHELD = failure(
   "the origin's next message does not arrive: a deny list such as deny_exports, or a lower max_payload, may withhold " +
-    "it. See the logs of the servers on its way, and filter its subject out or allow it",
+    "it. See the logs of the servers on its way, and allow that message or delete it at the origin",
 );
 
 const encoder = new TextEncoder();
@@ -77,7 +78,7 @@ type Event = OriginMessage | Status;
 /** Consecutive deliveries up to the position that have no evidence yet. */
 interface Repeats {
   readonly first: Sequence;
-  readonly last: Pick<DeliveryInfo, "sequence" | "time" | "pending">;
+  readonly last: OriginMessage;
 }
 
 export class MirrorSession {
@@ -114,6 +115,7 @@ export class MirrorSession {
     this.#last = { sequence: 0, number: 0, pending: consumer.pending };
     if (status.error !== NO_FLOW_CONTROL && status.error !== WITHHELD) status.error = undefined;
     if (isVerified) status.objection = undefined;
+    deps.recent.forgetBefore(consumer.sequence);
     status.pending = consumer.pending;
     status.heardAt = deps.clock.now();
     this.#cancelWatch = this.#watch();
@@ -181,11 +183,15 @@ export class MirrorSession {
   }
 
   #handleDelivery(message: OriginMessage): void {
-    const { reconnect } = this.#deps;
+    const { recent, reconnect } = this.#deps;
     const [consumer, { position }, last] = [this.#consumer, this.#progress, this.#last];
     this.#endStall();
     // A delivery was lost in transit, or the origin has a new leader.
     if (message.number !== last.number + 1) return this.#missedDelivery();
+    if (message.sequence <= last.sequence && consumer.isDurable) {
+      // The origin may have been restored during this session. The next one looks for evidence.
+      if (!isSameMessage(message.time, { time: recent.timeOf(message.sequence) ?? 0 })) return reconnect();
+    }
     if (message.sequence <= position) return this.#handleRepeat(message);
     if (this.#repeats !== undefined) return void this.#checkRepeats(this.#repeats, true, [message]);
     const expected = Math.max(last.sequence, position || consumer.sequence) + 1;
@@ -198,8 +204,8 @@ export class MirrorSession {
   }
 
   #handleRepeat(message: OriginMessage): void {
-    const { sequence, time, pending } = message;
-    const { position, atPosition } = this.#progress;
+    const { sequence } = message;
+    const { position } = this.#progress;
     // An origin that has not reached the start sequence yet delivers from its end.
     if (sequence < this.#consumer.start) {
       const problem = `the origin delivers sequence ${sequence}, but ${position} is already stored here`;
@@ -208,10 +214,8 @@ export class MirrorSession {
     const needsEvidence = !this.#isVerified && sequence > this.#last.sequence;
     this.#accept(message);
     if (!needsEvidence) return;
-    const repeats = this.#repeats = { first: this.#repeats?.first ?? sequence, last: { sequence, time, pending } };
-    if (isNewer(time, this.#progress) || (sequence === position && isOtherMessage(time, atPosition))) {
-      this.#deps.restored(`and has reused sequence ${sequence}`);
-    } else if (sequence === position) void this.#checkRepeats(repeats, true, []);
+    this.#repeats = { first: this.#repeats?.first ?? sequence, last: message };
+    if (sequence === position) void this.#checkRepeats(this.#repeats, true, []);
   }
 
   /**
@@ -222,19 +226,24 @@ export class MirrorSession {
     const { origin, sink, status, recent, reconnect, restored } = this.#deps;
     const { position, atPosition } = this.#progress;
     this.#held = held;
-    const copied = last.sequence === position
-      ? atPosition.time
-      : recent.timeOf(last.sequence) ?? await sink.storedTime(last.sequence);
+    const known = last.sequence === position ? atPosition.time : recent.timeOf(last.sequence) ?? 0;
+    const stored = isSameMessage(last.time, { time: known }) ? undefined : await sink.findCopy(last.sequence);
     if (this.#isClosed) return;
-    if (isSameMessage(last.time, { time: copied })) {
+    const verdict = verdictOfMessage({ ...last, data: last.payload.subarray(last.data) }, {
+      known,
+      stored,
+      isMirror: sink.isMirror,
+    }, this.#progress);
+    if (verdict === "verified") {
       this.#repeats = status.objection = undefined;
       return this.#release();
     }
+    if (verdict === "reused") return restored(`and has reused sequence ${last.sequence}`);
     if (isComplete && !sink.isMirror) return restored(`to before message ${position}`);
     const reset = `${apiSubject(origin, "CONSUMER.RESET")}.${this.#consumer.name}`;
     status.objection = failure(
-      `nothing shows that the origin's messages ${first} to ${last.sequence} are the copied ones. Unless the origin ` +
-        `stream was restored, skip them there with: nats request '${reset}' '{"seq":${position + 1}}'`,
+      `nothing shows that the origin's messages ${first} to ${position} are the copied ones. Unless the origin ` +
+        `stream was restored, skip them there with: nats request ${shellWord(reset)} '{"seq":${position + 1}}'`,
     );
     reconnect();
   }
@@ -243,7 +252,7 @@ export class MirrorSession {
   async #verifyGap(from: Sequence, message: OriginMessage): Promise<void> {
     const { api, status, reconnect } = this.#deps;
     this.#held = [];
-    const next = await api.nextSequence({ seq: from });
+    const next = await api.nextSequence(from);
     if (this.#isClosed) return;
     if (typeof next !== "number") return reconnect(next);
     if (next < message.sequence) {
@@ -282,11 +291,13 @@ export class MirrorSession {
     if (status.error === WITHHELD) status.error = undefined;
   }
 
-  #handleStatus({ code, lastNumber, flowSubject }: Status): void {
+  #handleStatus({ code, lastNumber, lastSequence, flowSubject }: Status): void {
     const { status, reconnect } = this.#deps;
     if (code === 0) return;
     if (code !== HEARTBEAT_OR_FLOW_CONTROL) return reconnect();
     if ((lastNumber ?? this.#last.number) !== this.#last.number) return this.#missedDelivery();
+    // The consumer of a restored origin can have the same number by chance, and an ack would move it too far.
+    if (this.#consumer.isDurable && (lastSequence ?? Infinity) < this.#last.sequence) return reconnect();
     if (flowSubject !== (this.#lastFlowSubject ?? flowSubject) || flowSubject === undefined) {
       this.#endStall();
       if (status.error === NO_FLOW_CONTROL) status.error = undefined;

@@ -29,12 +29,12 @@ import {
   lastOriginTime,
   type Machine,
   type Micros,
-  microsFromNanos,
   type Stream,
   timeAtPosition,
+  wasRestarted,
 } from "../../../streaming/mod.ts";
 import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
-import { type MessageStores, readStored } from "../read/stored_copy.ts";
+import type { MessageStores } from "../read/stored_copy.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
 import { type Batch, BatchBuilder } from "./mirror_batch.ts";
 import { NOT_FLOW_CONTROLLED } from "./mirror_origin.ts";
@@ -42,6 +42,7 @@ import { NEW_MIRROR } from "./mirror_protocol.ts";
 import { MirrorReader, type ReadOrigin } from "./mirror_reader.ts";
 import type { ConsumerIdentity } from "./origin_client.ts";
 import { resumedOrigin } from "./source_positions.ts";
+import { type CopiedMessage, findCopy } from "./stored_copies.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 import { fnv1a } from "../../../protocol/bytes/text.ts";
@@ -144,10 +145,9 @@ export class MirrorWriter implements MessageSink {
     return channel === undefined ? { time: 0, kind: "lower bound" } : timeAtPosition(channel, sourceKey(this.#origin));
   }
 
-  async storedTime(sequence: Sequence): Promise<Micros> {
+  async findCopy(sequence: Sequence): Promise<CopiedMessage | undefined> {
     const channel = this.#deps.machine.state.channels.get(this.#channel);
-    if (channel === undefined || !this.isMirror) return 0;
-    return microsFromNanos((await readStored(this.#deps, channel, sequence))?.time ?? 0n);
+    return channel && this.#stream && await findCopy(this.#deps, asStream(channel), this.#origin, sequence);
   }
 
   get originCreated(): Micros {
@@ -159,7 +159,7 @@ export class MirrorWriter implements MessageSink {
   }
 
   get wasRestarted(): boolean {
-    return this.#stream?.origins.get(sourceKey(this.#origin)) === 0;
+    return this.#stream !== undefined && wasRestarted(this.#stream, sourceKey(this.#origin));
   }
 
   async restart(): Promise<void> {
@@ -293,7 +293,9 @@ export class MirrorWriter implements MessageSink {
     const { config } = stream;
     const isExact = allSupport(this.#deps.journal, Feature.originTimes);
     if (this.#builder?.config !== config || this.#builder.isExact !== isExact) {
-      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact, !this.#deps.machine.isClustered);
+      // A mirror's timestamps are the origin's, unless they were raised. Only a standalone recovery needs those.
+      const storesTimes = config.mirror === undefined || !this.#deps.machine.isClustered;
+      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact, storesTimes);
     }
     // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
     const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;

@@ -5,11 +5,13 @@
  * after its last ack. It may therefore deliver sequences up to the position, and the ack for them deletes the messages.
  * They count as copies only with evidence: see `mirror_session.ts`.
  */
+import { areEqual } from "../../../protocol/bytes/bytes.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
-import { type ConsumerRequest, failure, type OriginConsumer } from "./mirror_protocol.ts";
-import { isOtherMessage, isOtherStream, isSameMessage, type OriginHistory } from "./origin_history.ts";
+import { type ConsumerRequest, failure, type HeldMessage, type OriginConsumer } from "./mirror_protocol.ts";
+import { isNewer, isOtherMessage, isOtherStream, isSameMessage, type OriginHistory } from "./origin_history.ts";
+import type { CopiedMessage } from "./stored_copies.ts";
 
 /** How far a stream has copied its origin. */
 export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRestarted"> {
@@ -63,6 +65,27 @@ export function verdictOfInfo({ history, last, held }: Evidence, progress: CopyP
   return held.isMissing || held.time !== undefined ? "incomparable" : "unverified";
 }
 
+export interface CopyEvidence {
+  /** The origin time of the message that was copied under the sequence; 0 if that is not known. */
+  readonly known: Micros;
+  readonly stored: CopiedMessage | undefined;
+  readonly isMirror: boolean;
+}
+
+/** Compares a message up to the position with its copy. Equal data verifies it only if the copy has no time. */
+export function verdictOfMessage(
+  { sequence, time, data }: HeldMessage,
+  { known, stored, isMirror }: CopyEvidence,
+  progress: CopyProgress,
+): Verdict {
+  if ([known, stored?.time ?? 0].some((copied) => isSameMessage(time, { time: copied }))) return "verified";
+  const isReused = sequence === progress.position
+    ? isOtherMessage(time, progress.atPosition)
+    : isNewer(time, progress) && (stored !== undefined || !isMirror);
+  if (isReused || (stored?.data !== undefined && !areEqual(stored.data, data))) return "reused";
+  return stored?.data !== undefined && stored.time === undefined ? "verified" : "incomparable";
+}
+
 export type Continuation =
   /** `isVerified`: the origin's messages up to the position are copies. `warns`: the copy may have skipped some. */
   | { readonly kind: "read"; readonly isVerified: boolean; readonly warns: boolean }
@@ -75,7 +98,7 @@ export interface Situation {
   readonly origin: StreamSource;
   readonly consumer: OriginConsumer;
   readonly progress: CopyProgress;
-  /** The origin's stream info has shown interest retention. */
+  /** The origin is known to have interest retention. */
   readonly isInterest: boolean;
 }
 
@@ -103,7 +126,7 @@ export function continuationOf(verdict: Verdict, situation: Situation): Continua
 }
 
 /** A consumer that an origin of unknown retention has lost is created at its beginning. */
-function beginsTooEarly({ origin, consumer, progress, isInterest }: Situation): boolean {
+export function beginsTooEarly({ origin, consumer, progress, isInterest }: Situation): boolean {
   const start = progress.wasRestarted || isInterest ? 0 : origin.opt_start_seq ?? 0;
   return consumer.isDurable && consumer.start <= 1 && consumer.sequence + 1 < start && start <= progress.position;
 }

@@ -1,6 +1,6 @@
 /** Sends requests to the JetStream API of an origin, which may be local, remote, or a nats-server. */
 import type { Cancel } from "../../../ports/clock.ts";
-import type { BusReply } from "../../../ports/message_bus.ts";
+import type { BusReply, FurtherReplies } from "../../../ports/message_bus.ts";
 import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
@@ -25,6 +25,8 @@ import { holdRequest, type Sighting, surveyRequest, type SurveyStart, type Tempo
 const TIMEOUT: Millis = 5_000;
 /** For a request whose failure does not stop the copy. */
 export const CHECK_TIMEOUT: Millis = 2_000;
+/** A second server may have a much slower link than the first. */
+const OTHER_REPLIES_TIME: Millis = 120_000;
 export const NO_CONSUMER = failure("the origin's reply names no consumer");
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -43,6 +45,8 @@ export interface ClientDependencies extends ProbeDependencies {
   readonly nuid: Nuid;
   /** A request has had no reply for its timeout. It stays open, because the link may be slow. */
   overdue(error: ApiError): void;
+  /** A second server has created or reset the consumer too. Its deliveries would look like those of the first. */
+  duplicated(): void;
 }
 
 export type WantedConsumer = Omit<ConsumerRequest, "roundTrip">;
@@ -81,13 +85,18 @@ export class OriginClient {
       const subject = forms[this.#form] ?? "";
       const body = createRequest({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
       const sentAt = this.#deps.clock.now();
-      const received = await this.#exchange(subject, body, TIMEOUT);
+      const received = await this.#exchange(subject, body, TIMEOUT, this.#otherServers);
       this.#roundTrip = received.kind === "reply" ? this.#deps.clock.now() - sentAt : 0;
       if (received.kind === "no responders" && --left > 0) continue;
       if (received.kind === "no responders") this.#form = 0;
       const reply = parsed(received.kind === "no responders" ? forms.join(" or ") : subject, received);
       return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? NO_CONSUMER;
     }
+  }
+
+  /** Resets the user's consumer. */
+  async reset(subject: string): Promise<Reply> {
+    return parsed(subject, await this.#exchange(subject, undefined, TIMEOUT, this.#otherServers));
   }
 
   /** Creates a consumer that makes an interest stream retain all its messages. It expires by itself. */
@@ -146,6 +155,16 @@ export class OriginClient {
     for (const cancel of this.#waits) cancel();
   }
 
+  /** A server's reply precedes its first flow control request, so it arrives before anything is acknowledged there. */
+  get #otherServers(): FurtherReplies {
+    const receive = (payload: Uint8Array) => {
+      if (consumerIn(parsed("", { kind: "reply", payload }), this.#identity.name) !== undefined) {
+        this.#deps.duplicated();
+      }
+    };
+    return { duration: OTHER_REPLIES_TIME, receive };
+  }
+
   #temporary(): { readonly subject: string; readonly request: TemporaryRequest } {
     const { nuid } = this.#deps;
     const [origin, name] = [this.#origin, nuid.next()];
@@ -155,7 +174,7 @@ export class OriginClient {
   }
 
   /** A request times out only after the origin has answered a later probe. */
-  #exchange(subject: string, body: object | undefined, timeout: Millis): Promise<BusReply> {
+  #exchange(subject: string, body: object | undefined, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
     const { bus, clock, overdue } = this.#deps;
     const { promise, resolve } = Promise.withResolvers<BusReply>();
     const end = () => {
@@ -174,7 +193,7 @@ export class OriginClient {
       });
     });
     this.#waits.add(end);
-    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX).then(settle);
+    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, further).then(settle);
     return promise;
   }
 }

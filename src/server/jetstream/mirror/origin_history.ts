@@ -47,7 +47,8 @@ export function isOtherStream({ created, since }: OriginHistory, known: Micros):
 
 /** Returns how many messages the origin has removed before the copy could read them. */
 export function missedCount(history: OriginHistory, position: Sequence, known: Micros): number {
-  if (history.begin === 0 || position === 0) return 0;
+  // A restore of an empty stream gives it a new creation time, but keeps its sequence.
+  if (history.begin === 0 || position === 0 || history.first === position + 1) return 0;
   const next = isOtherStream(history, known) ? history.begin : Math.max(history.begin, position + 1);
   return Math.max(0, history.first - next);
 }
@@ -63,10 +64,12 @@ export function isRecreated(history: OriginHistory, position: Sequence, time: Mi
 
 /** A restore can separate equal timestamps by a few nanoseconds each. */
 const TIME_TOLERANCE: Micros = 1_000;
+/** The rounding of a copy's own records. A restored origin's clock may repeat a time, but hardly this closely. */
+const TIME_PRECISION: Micros = 3;
 
 /** Whether a message of the origin has the time of the one that was copied under its sequence. */
 export function isSameMessage(held: Nanos | undefined, { time }: Pick<CopiedTime, "time">): boolean {
-  return held !== undefined && time > 0 && Math.abs(microsFromNanos(held) - time) <= TIME_TOLERANCE;
+  return held !== undefined && time > 0 && Math.abs(microsFromNanos(held) - time) <= TIME_PRECISION;
 }
 
 /**
@@ -80,16 +83,12 @@ export function isOtherMessage(held: Nanos | undefined, { time, kind }: CopiedTi
 }
 
 interface CopiedTimes {
-  /** The latest of all copied messages. */
+  /** The latest of all copied messages. A mirror forgets a time that was ahead and is corrected. */
   readonly time: Micros;
   readonly atPosition: CopiedTime;
 }
 
-/** Returns the earliest time that is later than that of every copied message; `undefined` if that is not known. */
-export function firstNewerTime({ time, atPosition }: CopiedTimes): Nanos | undefined {
-  return time === 0 || atPosition.kind === "lower bound" ? undefined : BigInt(time + TIME_TOLERANCE) * 1_000n;
-}
-
-export function isNewer(time: Nanos, copied: CopiedTimes): boolean {
-  return time >= (firstNewerTime(copied) ?? Infinity);
+/** Whether the time is later than that of every copied message. */
+export function isNewer(held: Nanos, { time, atPosition }: CopiedTimes): boolean {
+  return time > 0 && atPosition.kind !== "lower bound" && microsFromNanos(held) - time > TIME_TOLERANCE;
 }

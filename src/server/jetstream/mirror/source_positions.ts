@@ -87,17 +87,39 @@ export function natsSourcesState({ config, origins }: Stream, last: Sequence): S
   return positions.length === 0 ? undefined : { upTo: last, positions };
 }
 
+/** Returns what a source header can call this source, without the sequence. Before 2.10 it names only the stream. */
+function headerNames(source: StreamSource): ReadonlySet<string> {
+  const name = natsSourceName(source);
+  return new Set([sourceKey(source), name[0], name.join(" ")]);
+}
+
+function sourceIn(headers: Uint8Array): { readonly name: string; readonly position: Sequence } | undefined {
+  const [name, text, ...rest] = readPublishConditions(headers, 0, headers.length)?.source?.split(" ") ?? [];
+  const position = Number(text);
+  return Number.isSafeInteger(position) && position > 0
+    ? { name: [name, ...rest.slice(0, 2)].join(" "), position }
+    : undefined;
+}
+
+/** Returns a function that reads the origin sequence from the headers of a message, if it is of this source. */
+export function originSequences(source: StreamSource): (headers: Uint8Array) => Sequence | undefined {
+  const names = headerNames(source);
+  return (headers) => {
+    const found = sourceIn(headers);
+    return found !== undefined && names.has(found.name) ? found.position : undefined;
+  };
+}
+
 export class SourcePositions {
   /** The newest message of each source, by its key: its sequence there and in the stream. */
   readonly #newest = new Map<string, { readonly position: Sequence; readonly sequence: Sequence }>();
-  /** The keys of the sources that a header can mean. Before 2.10 it names only the stream. */
+  /** The keys of the sources that a header can mean. */
   readonly #keys = new Map<string, string[]>();
 
   constructor(sources: readonly StreamSource[]) {
     for (const source of sources) {
       const key = sourceKey(source);
-      const name = natsSourceName(source);
-      for (const each of new Set([key, name[0], name.join(" ")])) {
+      for (const each of headerNames(source)) {
         this.#keys.set(each, [...this.#keys.get(each) ?? [], key]);
       }
     }
@@ -107,12 +129,9 @@ export class SourcePositions {
 
   take(sequence: Sequence, headers: Uint8Array): void {
     if (this.#keys.size === 0) return;
-    const [name, text, ...rest] = readPublishConditions(headers, 0, headers.length)?.source?.split(" ") ?? [];
-    const position = Number(text);
-    if (!Number.isSafeInteger(position) || position <= 0) return;
-    for (const key of this.#keys.get([name, ...rest.slice(0, 2)].join(" ")) ?? []) {
-      this.#newest.set(key, { position, sequence });
-    }
+    const found = sourceIn(headers);
+    if (found === undefined) return;
+    for (const key of this.#keys.get(found.name) ?? []) this.#newest.set(key, { position: found.position, sequence });
   }
 
   /** Returns the last sequence of each source, by its key. `last` is the stream's last sequence. */
