@@ -93,3 +93,23 @@ for (const [version, path] of Object.entries(versions)) {
     assert.equal((await (await jetstreamManager(hub.connection)).streams.info("C")).state.messages, count);
   });
 }
+
+for (const [version, path] of Object.entries(versions)) {
+  if (!isAtLeast(path, 14)) continue;
+  scenario(`a filtered source leaves the other subjects in a queue on nats-server (${version})`, async (fixture) => {
+    const leafPort = freePort();
+    const hub = await new Peer(fixture, "hub", `host: 127.0.0.1, port: ${leafPort}`).start();
+    const remotes = `reconnect: 1, remotes: [{ url: "nats://127.0.0.1:${leafPort}" }]`;
+    const site = await new Peer(fixture, "site", remotes, path).start();
+    for (const [name, filter] of [["part", "part.a"], ["whole", "whole.>"]] as const) {
+      await site.add({ name, subjects: [`${name}.*`], retention: "workqueue" });
+      for (const token of "aba") await jetstream(site.connection).publish(`${name}.${token}`);
+      await hub.add({ name, sources: [{ name, domain: "site", filter_subject: filter }] });
+    }
+    await site.until("whole", "messages", 0);
+    const { streams } = await jetstreamManager(hub.connection);
+    const hasStopped = async () => /upgrade that server/.test(JSON.stringify(await streams.info("part"))) || undefined;
+    if (!isAtLeast(path, 15)) await eventually(hasStopped, "the source's error");
+    await site.until("part", "messages", isAtLeast(path, 15) ? 1 : 3);
+  });
+}

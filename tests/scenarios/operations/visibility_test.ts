@@ -19,7 +19,7 @@ function conditionTest(name: string, options: SiteOptions, script: (site: MqttSi
       assert.deepEqual(findings.map((each) => each.code), code === undefined ? [] : [code], JSON.stringify(findings));
       const page = await node.page("/streaming/statusz");
       // The page has a list of its own for the problems of the configuration.
-      if (code === "configuration") assert.equal(page.startup_problems.length, 1);
+      if (code === "configuration" && page.startup_problems.length > 0) assert.equal(page.startup_problems.length, 1);
       else assert.deepEqual(problems(page.findings), findings);
       assert.equal(page.health.level, code === undefined ? "ok" : "warning");
       const { body } = (await node.server!.page("/metrics", new URLSearchParams()))!;
@@ -44,6 +44,19 @@ conditionTest("a hub that refuses the login, or falls silent", { config: HUB }, 
   await expect(edge);
   site.cut.add("shop>a").add("a>shop");
   assert.match(await expect(edge, "leaf_disconnected", "StreamingLeafRemoteDown"), /does not reply to a ping/);
+});
+
+conditionTest("two edge hosts with one domain", { config: HUB }, async (site, expect) => {
+  const hub = site.nodes[0]!;
+  await startEdge(site);
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await site.sleep(10_000);
+  const twin = await site.startOther("twin", `${edgeConfig()}\nstreaming { id: twin }`);
+  await site.sleep(10_000);
+  assert.match(await expect(hub, "configuration", "StreamingProblem"), /have the domain "shop"/);
+  await twin.stop();
+  await site.sleep(10_000);
+  await expect(hub);
 });
 
 conditionTest("a source whose edge host is down", { config: HUB }, async (site, expect) => {

@@ -110,7 +110,13 @@ export class OriginApi {
       ? undefined
       : { time: consumer.previousTime, isMissing: consumer.previousTime === undefined };
     const verdict = progress.position === 0 ? "verified" : await this.#check(consumer, progress, previous);
-    const situation = { origin, consumer, progress, isInterest: retention === "interest" };
+    const situation = {
+      origin,
+      consumer,
+      progress,
+      config: objectIn(info.config),
+      isInterest: retention === "interest",
+    };
     // A work queue refuses this consumer.
     if (retention === undefined && beginsTooEarly(situation)) {
       situation.isInterest = await this.#client.sight("end") !== undefined;

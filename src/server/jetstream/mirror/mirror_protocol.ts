@@ -44,6 +44,8 @@ export interface OriginConsumer {
   readonly sequence: Sequence;
   readonly number: number;
   readonly pending: number;
+  /** Its subject filters; none means all subjects. */
+  readonly filters: readonly string[];
   /** Absent unless the origin's reply has it. */
   readonly history: OriginHistory | undefined;
   /** The origin stream's last sequence; absent unless the reply has it. */
@@ -118,6 +120,10 @@ export function countIn(value: unknown): number {
   return Number.isSafeInteger(value) && (value as number) > 0 ? value as number : 0;
 }
 
+export function textsIn(value: unknown): string[] {
+  return Array.isArray(value) ? value.filter((each) => typeof each === "string" && each !== "") : [];
+}
+
 /** Returns `undefined` unless the reply reports an error. */
 export function errorIn({ error }: Reply): ApiError | undefined {
   if (error === undefined) return undefined;
@@ -145,6 +151,7 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     sequence: countIn(delivered.stream_seq),
     number: countIn(delivered.consumer_seq),
     pending: countIn(reply.num_pending),
+    filters: textsIn(config.filter_subjects ?? [config.filter_subject]),
     history: historyIn(objectIn(reply.stream_history)),
     originLast: last === undefined ? undefined : countIn(last),
     previousTime: timeIn(previousTime) || undefined,

@@ -7,9 +7,18 @@
  */
 import { areEqual } from "../../../protocol/bytes/bytes.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
+import { covers } from "../../../protocol/subjects/subjects.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
-import { type ConsumerRequest, failure, type HeldMessage, type OriginConsumer } from "./mirror_protocol.ts";
+import {
+  type ConsumerRequest,
+  failure,
+  type HeldMessage,
+  objectIn,
+  type OriginConsumer,
+  type Reply,
+  textsIn,
+} from "./mirror_protocol.ts";
 import { isNewer, isOtherMessage, isOtherStream, isSameMessage, type OriginHistory } from "./origin_history.ts";
 import type { CopiedMessage } from "./stored_copies.ts";
 
@@ -98,6 +107,8 @@ export interface Situation {
   readonly origin: StreamSource;
   readonly consumer: OriginConsumer;
   readonly progress: CopyProgress;
+  /** The origin stream's configuration; empty if it was not read. */
+  readonly config: Reply;
   /** The origin is known to have interest retention. */
   readonly isInterest: boolean;
 }
@@ -118,11 +129,27 @@ export function continuationOf(verdict: Verdict, situation: Situation): Continua
       ? { kind: "restored" }
       : replaced(`the origin ends before message ${position}, which is stored here`);
   }
+  if (acksOtherSubjects(consumer, situation.config)) {
+    const problem = "nats-server 2.14 would delete the subjects of the work queue that the filter leaves out";
+    return { kind: "stop", error: failure(`${problem}: upgrade that server to 2.15, or remove the filter`) };
+  }
   if (beginsTooEarly(situation)) {
     const problem = `its consumer ${consumer.name} begins before opt_start_seq, and would empty a work queue`;
     return { kind: "stop", error: failure(`${problem}: allow STREAM.INFO of the origin, then delete that consumer`) };
   }
   return { kind: "read", isVerified: verdict === "verified", warns: verdict === "unverified" && skips };
+}
+
+/**
+ * On a work queue of nats-server 2.14, an ack deletes all earlier messages, whatever the consumer's filter. `config` is
+ * the stream's. This server reports the version 2.14.0.
+ */
+function acksOtherSubjects({ isDurable, filters }: OriginConsumer, config: Reply): boolean {
+  const isAffected = /^2\.14\.[1-9]/.test(String(objectIn(config.metadata)["_nats.ver"]));
+  if (!isAffected || !isDurable || filters.length === 0 || config.retention !== "workqueue") return false;
+  const hasAnySubject = [config.sources, config.mirror, config.subject_transform].some((each) => each !== undefined);
+  const subjects = hasAnySubject ? [">"] : textsIn(config.subjects);
+  return !subjects.every((subject) => filters.some((filter) => covers(filter, subject)));
 }
 
 /** A consumer that an origin of unknown retention has lost is created at its beginning. */
