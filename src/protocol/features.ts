@@ -71,7 +71,7 @@ export const Feature = {
   dormantTtls: 5,
   /** A publish can say which message ids are outside the duplicate window, and no such id makes a duplicate. */
   idCutoffs: 5,
-  /** A mirror or source records by how much its origin's clock was set back at its position. */
+  /** A mirror or source records by how much its origin's clock was set back, and a source where its last copy is. */
   originSetbacks: 5,
   /** A mirror or source records the creation time of its origin, and a source that it was restarted. */
   originIdentities: 5,

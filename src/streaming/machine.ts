@@ -12,8 +12,8 @@ import {
   idled,
   keepChannel,
   measured,
-  type Micros,
   planChannel,
+  type RecoveredCopy,
   refusalBySeal,
   restoreSourcePosition,
   stage,
@@ -290,10 +290,10 @@ export class Machine {
     this.state.channels.get(channel)?.stream?.ids.add(stored);
   }
 
-  /** Recovery has read a sourced message. `source` is the value of its source header, `time` its origin time. */
-  restoreSourcePosition(name: string, source: string, time?: Micros): void {
+  /** Recovery has read a sourced message. `source` is the value of its source header. */
+  restoreSourcePosition(name: string, source: string, copy?: RecoveredCopy): void {
     const channel = this.state.channels.get(name);
-    if (channel?.stream !== undefined) restoreSourcePosition(asStream(channel), source, time);
+    if (channel?.stream !== undefined) restoreSourcePosition(asStream(channel), source, copy);
   }
 
   /**

@@ -82,6 +82,7 @@ export {
   conditionsOfCopy,
   type Copied,
   type CopiedTime,
+  copiesRange,
   copyMark,
   createdKey,
   firingMark,

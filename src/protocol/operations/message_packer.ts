@@ -99,7 +99,7 @@ export class MessagePacker {
     const bounds = this.#bounds;
     bounds[place] = this.#used;
     let at = writeField(bytes, this.#used, 2, channel, 0, channel.length);
-    if (originTime !== undefined) at = writeOriginTime(bytes, at, originTime);
+    if (originTime !== undefined) at = writeOriginTime(bytes, at, originTime, end === headers);
     at = writeHeadersAndData(bytes, at, buffer, headers, data, end);
     bounds[place + 1] = at;
     if (mark.length > 0) at = copyBytes(mark, 0, mark.length, bytes, at);

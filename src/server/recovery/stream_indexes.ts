@@ -133,7 +133,8 @@ function messageVisitor(
       ? `${sourceKey(mirror)} ${sequence}`
       : sources && source;
     if (place !== undefined && sequence > replay.replayAfter) {
-      machine.restoreSourcePosition(name, place, readOriginTime(buffer, subjectEnd, end));
+      const time = readOriginTime(buffer, subjectEnd, end);
+      machine.restoreSourcePosition(name, place, time === undefined ? undefined : { sequence, time });
     }
     const { rollup, ttl } = source !== undefined || mirror !== undefined
       ? conditionsOfCopy(stream, conditions)

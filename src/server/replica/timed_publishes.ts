@@ -2,7 +2,7 @@
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import { allSupport, Feature, supports } from "../../protocol/features.ts";
 import type { CorrectTime, Operation } from "../../protocol/operations/operations.ts";
-import { isLater, type Nanos } from "../../protocol/units.ts";
+import { isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { type Channel, isAhead, type Machine } from "../../streaming/mod.ts";
 import type { ClusterTime } from "./cluster_time.ts";
 
@@ -16,8 +16,8 @@ const SKIP_RANGE: Nanos = 99_999_989n;
 export function timePublishes(journal: Journal, machine: Pick<Machine, "state">, clock: ClusterTime): void {
   const commit = journal.commit.bind(journal);
 
-  /** The channels that this process has published to. */
-  const continued = new WeakSet<Channel>();
+  /** The last sequence of each channel before this process published to it; -1 after a skip. */
+  const beginnings = new WeakMap<Channel, Sequence>();
 
   /** Otherwise a channel's messages would get the timestamp of one that came from a clock that was ahead. */
   const correctionFor = (operation: Operation): CorrectTime[] => {
@@ -25,10 +25,13 @@ export function timePublishes(journal: Journal, machine: Pick<Machine, "state">,
     const { channel, time } = operation;
     const known = machine.state.channels.get(channel);
     if (known === undefined) return [];
-    const isFirst = !continued.has(known);
-    if (isFirst) continued.add(known);
+    if (!beginnings.has(known)) beginnings.set(known, known.last);
     if (time > known.lastTimestamp || clock.wall() - time >= FRESH) return [];
-    if (!isAhead(known, time)) return isFirst ? skipIn(known, clock.wall()) : [];
+    if (!isAhead(known, time)) {
+      if (beginnings.get(known) !== known.last) return [];
+      beginnings.set(known, -1);
+      return skipIn(known, clock.wall());
+    }
     const mayCorrect = isAhead(known, clock.wall()) && (journal.outdatedMembers ?? []).length === 0;
     return mayCorrect ? [{ kind: "correct time", channel, time }] : [];
   };

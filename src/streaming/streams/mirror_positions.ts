@@ -123,13 +123,29 @@ export function timeAtPosition(channel: Channel, origin: string): CopiedTime {
 export function setUntimedPosition(origins: Map<string, number>, origin: string, sequence: Sequence): void {
   if (origins.get(origin) === sequence) return;
   if (origins.has(timeKey(origin))) origins.set(untimedKey(origin), sequence);
-  origins.delete(setbackKey(origin));
+  for (const key of [setbackKey(origin), lastCopyKey(origin)]) origins.delete(key);
   origins.set(origin, sequence);
 }
 
-/** Returns the key in `Stream.origins` that exists once a source was restarted. Needs `Feature.originIdentities`. */
+/** Returns the key in `Stream.origins` of the stream's last sequence at a source's last restart. Needs `Feature.originIdentities`. */
 function restartedKey(origin: string): string {
   return `${origin}/restarted`;
+}
+
+/** Returns the key in `Stream.origins` of the stream's last sequence at a source's last copy. Needs `Feature.originSetbacks`. */
+export function lastCopyKey(origin: string): string {
+  return `${origin}/last`;
+}
+
+/** Returns the sequences of a stream that can hold copies of a source's current origin. */
+export function copiesRange(
+  { stream, last }: StreamChannel,
+  origin: string,
+): { readonly after: Sequence; readonly last: Sequence } {
+  return {
+    after: stream.origins.get(restartedKey(origin)) ?? 0,
+    last: stream.origins.get(lastCopyKey(origin)) ?? last,
+  };
 }
 
 export function wasRestarted({ origins }: Stream, origin: string): boolean {
@@ -148,8 +164,11 @@ export function restartSource(context: Context, operation: RestartSource): Outco
   checkpoint(context, channel);
   // If a crash keeps only the first record, the source still starts at the beginning.
   const keys = [origin, timeKey(origin)];
-  if (supports(channel.stream, Feature.originIdentities)) keys.push(restartedKey(origin));
   for (const key of keys) origins.set(key, 0);
+  if (supports(channel.stream, Feature.originIdentities)) {
+    origins.set(restartedKey(origin), channel.last);
+    keys.unshift(restartedKey(origin));
+  }
   recordOrigins(context, channel, keys);
   return { kind: "done" };
 }
@@ -191,17 +210,21 @@ export function restoredUpTo(metadata: ReadonlyMap<string, string>): Sequence {
   return Number(metadata.get(`${PREFIX}backup`) ?? 0);
 }
 
-/**
- * Advances a position from a stored source header: a crash may have come before the metadata was written. `time` is the
- * origin time that the message holds.
- */
-export function restoreSourcePosition(channel: StreamChannel, source: string, time?: Micros): void {
+/** A message that holds its origin time. */
+export interface RecoveredCopy {
+  readonly sequence: Sequence;
+  readonly time: Micros;
+}
+
+/** Advances a position from a stored source header: a crash may have come before the metadata was written. */
+export function restoreSourcePosition(channel: StreamChannel, source: string, copy?: RecoveredCopy): void {
   const { origins, config } = channel.stream;
   const [origin = "", text] = source.split(" ");
   const sequence = Number(text);
   if (!(sequence >= (origins.get(origin) ?? 1))) return;
-  if (time === undefined) return setUntimedPosition(origins, origin, sequence);
+  if (copy === undefined) return setUntimedPosition(origins, origin, sequence);
+  const { time } = copy;
   const latest = Math.max(time, lastOriginTime(channel, origin));
   origins.set(origin, sequence).set(setbackKey(origin), latest - time);
-  if (config.mirror === undefined) origins.set(timeKey(origin), latest);
+  if (config.mirror === undefined) origins.set(timeKey(origin), latest).set(lastCopyKey(origin), copy.sequence);
 }

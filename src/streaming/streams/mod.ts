@@ -27,6 +27,7 @@ export { deleteMessage, forgetDeleted, recordAllDeleted, restoreDeleted } from "
 export {
   type Copied,
   type CopiedTime,
+  copiesRange,
   copyMark,
   createdKey,
   identifyOrigin,
@@ -34,6 +35,7 @@ export {
   type Micros,
   microsFromNanos,
   recordOrigins,
+  type RecoveredCopy,
   restartSource,
   restoreOrigins,
   restoreSourcePosition,

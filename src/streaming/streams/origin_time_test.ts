@@ -11,7 +11,7 @@ function source(): StreamChannel {
 Deno.test("recovery takes the time at the position from the message, also if the origin's clock was set back", () => {
   const channel = source();
   for (const [sequence, time, expected] of [[15, 5, 1_000], [17, 3_000, 3_000], [18, 2_000, 2_000]] as const) {
-    restoreSourcePosition(channel, `a ${sequence}`, time);
+    restoreSourcePosition(channel, `a ${sequence}`, { sequence, time });
     assert.deepEqual(timeAtPosition(channel, "a"), { time: expected, kind: "exact" });
   }
   assert.equal(channel.stream.origins.get(timeKey("a")), 3_000);

@@ -13,7 +13,7 @@ import { indexOf, type Rollup, type StagedPublish, type Stream, type StreamChann
 import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival, retainsAll } from "./arrivals.ts";
-import { type Copied, setbackKey, timeKey } from "./mirror_positions.ts";
+import { type Copied, lastCopyKey, setbackKey, timeKey } from "./mirror_positions.ts";
 import { type Arrival, exceededLimit, type Removed } from "./retention.ts";
 import { refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
@@ -121,6 +121,7 @@ export class Staging {
     const latest = Math.max(time, origins.get(timeKey(origin)) ?? 0);
     this.#setPosition(timeKey(origin), latest);
     if (!supports(this.stream, Feature.originSetbacks)) return;
+    this.#setPosition(lastCopyKey(origin), this.#last);
     const key = setbackKey(origin);
     if (origins.get(key) !== latest - time) this.#setPosition(key, latest - time);
   }

@@ -56,7 +56,7 @@ export async function payloadsOf(node: SiteNode, stream: string): Promise<string
   for (let seq = 1;;) {
     const { message } = await ask(node, `$JS.API.STREAM.MSG.GET.${stream}`, { seq, next_by_subj: ">" });
     if (message === undefined) return payloads;
-    payloads += atob(message.data);
+    payloads += atob(message.data ?? "");
     seq = message.seq + 1;
   }
 }

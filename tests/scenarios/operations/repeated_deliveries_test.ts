@@ -55,6 +55,38 @@ for (const copy of [ALL, MIRROR]) {
     assert.deepEqual([await resume(site, hub, edge), await causesAt(hub)], [["abcz", ""], []]);
   });
 
+  siteTest(`a ${kind} that cannot read its copies tries again`, { config: HUB }, async (site) => {
+    const { hub, edge } = await unacknowledged(site, copy, "abc");
+    await hub.restart();
+    await site.sleep(RECONNECT);
+    let failures = 0;
+    hub.files.failsRead = (path) => /msgs/.test(path) && ++failures > 0;
+    await replaceDisk(edge, edge.files);
+    await site.until(() => failures > 0);
+    hub.files.failsRead = undefined;
+    assert.deepEqual(await resume(site, hub, edge), ["abcz", ""]);
+  });
+
+  siteTest(
+    `a new leader finds a ${kind}'s copies from a clock that was set back`,
+    { nodes: 3, config: HUB },
+    async (site) => {
+      const edge = await startEdge(site);
+      await ask(site.leader!, "$JS.API.STREAM.CREATE.ALL", copy);
+      await order(edge, "a");
+      await site.sleep(RECONNECT);
+      for (const { name } of site.nodes) site.cut.add(`${name}>shop`);
+      edge.setClockError(-HOUR);
+      for (const payload of ["b", "", "c"]) await ask(edge, "orders.new", payload);
+      await site.until(async () => await payloadsOf(site.leader!, "ALL") === "abc");
+      await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq: 4 });
+      edge.kill();
+      site.cut.clear();
+      await site.leader!.restart();
+      assert.deepEqual(await resume(site, site.nodes[0]!, edge), ["abcz", ""]);
+    },
+  );
+
   siteTest(`a purged ${kind} remembers its copies after a lost ack and a deletion`, { config: HUB }, async (site) => {
     const { hub, edge } = await unacknowledged(site, copy, "abc");
     await ask(hub, "$JS.API.STREAM.PURGE.ALL", "");
@@ -108,42 +140,11 @@ for (const copy of [ALL, MIRROR]) {
   });
 }
 
-siteTest(
-  "a new leader of the hub finds a source's copies after a lost ack",
-  { nodes: 3, config: HUB },
-  async (site) => {
-    const edge = await startEdge(site);
-    await ask(site.leader!, "$JS.API.STREAM.CREATE.ALL", ALL);
-    await site.sleep(RECONNECT);
-    for (const { name } of site.nodes) site.cut.add(`${name}>shop`);
-    await order(edge, "abc");
-    await site.until(async () => await payloadsOf(site.leader!, "ALL") === "abc");
-    await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq: 3 });
-    assert.equal(await payloadsOf(edge, "OUTBOX"), "ab");
-    edge.kill();
-    site.cut.clear();
-    await site.leader!.restart();
-    assert.deepEqual(await resume(site, site.nodes[0]!, edge), ["abcz", ""]);
-  },
-);
-
 siteTest("a source without evidence repeats the unacknowledged messages", { config: HUB }, async (site) => {
   const { hub, edge } = await unacknowledged(site, ALL, "abc");
   await ask(hub, "$JS.API.STREAM.PURGE.ALL", "");
   await hub.restart();
   assert.deepEqual(await resume(site, hub, edge), ["abz", ""]);
-});
-
-siteTest("a mirror that cannot read its copies tries again", { config: HUB }, async (site) => {
-  const { hub, edge } = await unacknowledged(site, MIRROR, "abc");
-  await hub.restart();
-  await site.sleep(RECONNECT);
-  let failures = 0;
-  hub.files.failsRead = (path) => /msgs/.test(path) && ++failures > 0;
-  await replaceDisk(edge, edge.files);
-  await site.until(() => failures > 0);
-  hub.files.failsRead = undefined;
-  assert.deepEqual(await resume(site, hub, edge), ["abcz", ""]);
 });
 
 siteTest("opt_start_seq does not stop a source that follows a recreated queue", { config: HUB }, async (site) => {
@@ -197,3 +198,17 @@ siteTest(
     assert.deepEqual([await payloadsOf(hub, "ALL"), await payloadsOf(allowing, "OUTBOX")], ["cd", "ab"]);
   },
 );
+
+siteTest("a source does not compare its origin with the copies of a former one", { config: HUB }, async (site) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  for (const payloads of ["abc", "def"]) {
+    await recreateOutbox(edge, { retention: "limits" });
+    await order(edge, payloads);
+    await site.sleep(RECONNECT);
+  }
+  await ask(hub, "$JS.API.STREAM.MSG.DELETE.ALL", { seq: 5 });
+  await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq: 3 });
+  await hub.restart();
+  assert.deepEqual(await resume(site, hub, edge), ["abcdfz", "dez"]);
+});

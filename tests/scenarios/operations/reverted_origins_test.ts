@@ -267,7 +267,10 @@ for (const copy of [ALL, MIRROR]) {
     await recreateOutbox(twin, { subjects: ["twin"], retention: "workqueue" });
     for (const payload of "uvwxyz") await ask(twin, "twin", payload);
     await site.sleep(RECONNECT);
-    assert.match((await causesAt(hub)).join(), /leaf nodes at .* have the domain "shop", so one is not copied/);
+    assert.match(
+      (await causesAt(hub)).join(),
+      /leaf nodes at .* have the domain "shop", so they cannot both be copied/,
+    );
     await deleteConsumer(site, edge);
     await order(edge, "d");
     await site.sleep(RECONNECT);
@@ -278,3 +281,21 @@ for (const copy of [ALL, MIRROR]) {
     assert.deepEqual([...await payloadsAt(hub, edge), await causesAt(hub)], ["abcd", "", []]);
   });
 }
+
+siteTest("a second edge host that replies first does not make a source start over", { config: HUB }, async (site) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await recreateOutbox(edge, { retention: "interest" });
+  const config = { durable_name: "slow", ack_policy: "explicit" };
+  await ask(edge, "$JS.API.CONSUMER.CREATE.OUTBOX.slow", { stream_name: "OUTBOX", config });
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", ALL);
+  await order(edge, "abc");
+  const twin = await site.startOther("twin", `${edgeConfig()}\nstreaming { id: twin }`);
+  await recreateOutbox(twin, { subjects: ["twin"] });
+  await site.sleep(RECONNECT);
+  site.net.delay = (from) => from === "shop" ? 100 : 0.1;
+  await deleteConsumer(site, edge);
+  assert.match((await causesAt(hub)).join(), /two servers reply/);
+  twin.kill();
+  await site.sleep(RECONNECT);
+  assert.equal(await payloadsOf(hub, "ALL"), "abc");
+});

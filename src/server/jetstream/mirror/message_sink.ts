@@ -2,7 +2,7 @@
 import type { Sequence } from "../../../protocol/units.ts";
 import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
 import type { DeliveryInfo } from "./mirror_protocol.ts";
-import type { CopiedMessage } from "./stored_copies.ts";
+import type { StoredCopies } from "./copy_evidence.ts";
 
 export interface OriginMessage extends DeliveryInfo {
   readonly subject: Uint8Array;
@@ -23,8 +23,8 @@ export interface MessageSink {
   readonly isMirror: boolean;
   /** Whether {@link restart} has set the position to 0, so that the configured start no longer applies. */
   readonly wasRestarted: boolean;
-  /** Returns the copy of the origin's message with this sequence, if the stream still has it. */
-  findCopy(sequence: Sequence): Promise<CopiedMessage | undefined>;
+  /** Returns the copies of these origin sequences that the stream still has; `undefined` if it cannot be read now. */
+  findCopies(sequences: readonly Sequence[]): Promise<StoredCopies | undefined>;
   /** Tries to set the position of a source to 0, durably. No message may be waiting. */
   restart(): Promise<void>;
   /** Records the origin's creation time durably. Returns false if that has failed. */

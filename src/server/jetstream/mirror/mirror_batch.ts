@@ -43,17 +43,8 @@ export class BatchBuilder {
   readonly #streamTransform: SubjectRewriting | undefined;
   readonly #packer = new MessagePacker();
 
-  /**
-   * `isExact`: every node has `Feature.originTimes` and `Feature.byteTransforms`. `storesTimes`: each message holds its
-   * origin time.
-   */
-  constructor(
-    channel: string,
-    origin: StreamSource,
-    readonly config: StreamConfig,
-    readonly isExact: boolean,
-    readonly storesTimes: boolean,
-  ) {
+  /** `isExact`: every node has `Feature.originTimes` and `Feature.byteTransforms`. */
+  constructor(channel: string, origin: StreamSource, readonly config: StreamConfig, readonly isExact: boolean) {
     this.#channel = channel;
     this.#key = sourceKey(origin);
     this.#counterStream = config.allow_msg_counter === true ? counterStreamName(origin) : undefined;
@@ -133,7 +124,7 @@ export class BatchBuilder {
       data,
       payload.length,
       mark,
-      this.storesTimes ? place.time : undefined,
+      place.time,
     );
   }
 

@@ -1,6 +1,8 @@
 /** Creates the consumer of a mirror or source, and gathers the evidence that `origin_check.ts` decides on. */
+import { Buffer } from "node:buffer";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
+import { checksumOf, type HeldMessage, verdictOfMessages } from "./copy_evidence.ts";
 import type { MessageSink } from "./message_sink.ts";
 import {
   apiSubject,
@@ -11,7 +13,6 @@ import {
   historyInInfo,
   isNameConflict,
   lastInInfo,
-  messageIn,
   objectIn,
   type OriginConsumer,
   originFilters,
@@ -29,7 +30,6 @@ import {
   overlaps,
   type Verdict,
   verdictOfInfo,
-  verdictOfMessage,
 } from "./origin_check.ts";
 import {
   CHECK_TIMEOUT,
@@ -54,7 +54,7 @@ export const NOT_FLOW_CONTROLLED = failure("the consumer's ack policy is not flo
 export interface OriginDependencies extends ClientDependencies {
   /** The consumer of an earlier stream of this name was deleted on the origin. */
   replaced(consumer: string): void;
-  readonly sink: Pick<MessageSink, "isMirror" | "findCopy">;
+  readonly sink: Pick<MessageSink, "isMirror" | "findCopies">;
 }
 
 /** A consumer whose next delivery has the consumer sequence 1. */
@@ -163,6 +163,8 @@ export class OriginApi {
     if (history.first > position || (!isOverlapping && !isOtherStream(history, created))) return "verified";
     const held = previous ?? (last < position ? MISSING : await this.#lookUp(position));
     const verdict = verdictOfInfo({ history, last, held }, progress);
+    // The clock of an earlier release can repeat a time.
+    if (verdict === "verified" && held.message !== undefined) return await this.#compare(held.message, progress);
     return verdict === "incomparable" && consumer.start > position
       ? this.#compareLast(history.first, progress)
       : verdict;
@@ -171,9 +173,11 @@ export class OriginApi {
   /** A consumer shows the message if the origin does not export it. */
   async #lookUp(seq: Sequence): Promise<Lookup> {
     const reply = await this.#get({ seq });
-    const time = timeIn(objectIn(reply.message).time) || undefined;
+    const message = messageIn(reply);
     const isMissing = errorIn(reply)?.err_code === NO_MESSAGE_FOUND;
-    if (time !== undefined || isMissing || this.#origin.consumer !== undefined) return { time, isMissing };
+    if (message !== undefined || isMissing || this.#origin.consumer !== undefined) {
+      return { time: message?.time, isMissing, message };
+    }
     const sighting = await this.#client.sight(seq);
     return sighting?.next?.sequence === seq
       ? { time: sighting.next.time, isMissing: false }
@@ -182,16 +186,22 @@ export class OriginApi {
 
   /** Compares the origin's last message up to the position with its copy. */
   async #compareLast(first: Sequence, progress: CopyProgress): Promise<Verdict> {
-    const { sink } = this.#deps;
     const start = progress.wasRestarted ? 0 : this.#origin.opt_start_seq ?? 0;
     const sequence = await lastSequenceIn(Math.max(1, first, start), progress.position, async (from) => {
       const next = await this.nextSequence(from);
       return typeof next === "number" ? next : undefined;
     });
     const held = sequence === undefined ? undefined : messageIn(await this.#get({ seq: sequence }));
-    if (held === undefined) return "incomparable";
-    const evidence = { known: 0, stored: await sink.findCopy(held.sequence), isMirror: sink.isMirror };
-    return verdictOfMessage(held, evidence, progress);
+    return held === undefined ? "incomparable" : this.#compare(held, progress);
+  }
+
+  async #compare(held: HeldMessage, progress: CopyProgress): Promise<Verdict> {
+    const { sink } = this.#deps;
+    const known = held.sequence === progress.position ? progress.atPosition.time : 0;
+    const stored = await sink.findCopies([held.sequence]);
+    return stored === undefined
+      ? "unverified"
+      : verdictOfMessages([held], { known, stored, isMirror: sink.isMirror }, progress);
   }
 
   async #create(progress: CopyProgress, retention: unknown): Promise<Attachment | ApiError> {
@@ -245,4 +255,12 @@ export class OriginApi {
   #get(request: object): Promise<Reply> {
     return this.#client.request(apiSubject(this.#origin, "STREAM.MSG.GET"), request, CHECK_TIMEOUT);
   }
+}
+
+/** Returns `undefined` unless the reply is a message. */
+function messageIn({ message }: Reply): HeldMessage | undefined {
+  const { seq, time: text, subject, data = "" } = objectIn(message);
+  const [sequence, time] = [countIn(seq), timeIn(text)];
+  if (sequence === 0 || time === 0n || typeof data !== "string") return undefined;
+  return { sequence, time, subject: String(subject), checksum: checksumOf(Buffer.from(data, "base64")) };
 }

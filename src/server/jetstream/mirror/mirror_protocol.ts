@@ -1,5 +1,4 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
-import { Buffer } from "node:buffer";
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
@@ -183,18 +182,6 @@ export function historyInInfo({ created, config, state }: Reply): OriginHistory 
     first: countIn(first),
     firstTime: countIn(messages) > 0 ? timeIn(firstTime) : undefined,
   });
-}
-
-/** What identifies a message of the origin. */
-export interface HeldMessage extends Pick<DeliveryInfo, "sequence" | "time"> {
-  readonly data: Uint8Array;
-}
-
-/** Returns `undefined` unless the reply is a message. */
-export function messageIn({ message }: Reply): HeldMessage | undefined {
-  const { seq, time, data = "" } = objectIn(message);
-  const isValid = countIn(seq) > 0 && timeIn(time) !== 0n && typeof data === "string";
-  return isValid ? { sequence: countIn(seq), time: timeIn(time), data: Buffer.from(data, "base64") } : undefined;
 }
 
 export function timeIn(value: unknown): Nanos {

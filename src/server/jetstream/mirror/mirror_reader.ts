@@ -99,10 +99,11 @@ export class MirrorReader {
     const connection = await this.#api.connect(progress);
     if (epoch !== this.#epoch) return;
     if ("err_code" in connection) return this.reconnect(connection);
-    // The second server's reply may still be on its way.
-    if (this.status.objection === TWO_ORIGINS) await sleep(this.#deps.clock, CHECK_TIMEOUT);
-    if (epoch !== this.#epoch) return;
     const { consumer, continuation } = connection;
+    const isReplaced = continuation.kind === "new stream" || continuation.kind === "restored";
+    // The reply of a second server may still be on its way.
+    if (isReplaced || this.status.objection === TWO_ORIGINS) await sleep(this.#deps.clock, CHECK_TIMEOUT);
+    if (epoch !== this.#epoch) return;
     if (continuation.kind === "stop") return this.reconnect(continuation.error);
     if (continuation.kind === "new stream") return this.#followNewStream(consumer, epoch);
     if (continuation.kind === "restored") return this.#followRestoredStream(`to before message ${position}`);

@@ -11,10 +11,13 @@
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
+import { required } from "../../../protocol/assert.ts";
+import { decodeText } from "../../../protocol/bytes/text.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { shellWord } from "../../../protocol/shell_word.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { microsFromNanos } from "../../../streaming/mod.ts";
+import { checksumOf, type HeldMessage, verdictOfMessages } from "./copy_evidence.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
 import type { Connection, OriginApi } from "./mirror_origin.ts";
 import {
@@ -28,7 +31,7 @@ import {
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
-import { type CopyProgress, verdictOfMessage } from "./origin_check.ts";
+import type { CopyProgress } from "./origin_check.ts";
 import { isSameMessage } from "./origin_history.ts";
 import type { RecentCopies } from "./recent_copies.ts";
 
@@ -36,6 +39,7 @@ const SILENCE_MAX: Millis = 3 * HEARTBEAT;
 const HEARTBEAT_OR_FLOW_CONTROL = 100;
 const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`);
 const NO_FLOW_CONTROL = failure("flow control replies do not reach the origin: import or allow $JS.FC.>");
+const UNREADABLE = failure("the copies of the origin's repeated messages cannot be read");
 const WITHHELD = failure(
   "the origin's next message does not arrive: a deny list such as deny_exports, or a lower max_payload, may withhold " +
     "it. See the logs of the servers on its way, and allow that message or delete it at the origin",
@@ -75,12 +79,6 @@ export interface SessionDependencies {
 
 type Event = OriginMessage | Status;
 
-/** Consecutive deliveries up to the position that have no evidence yet. */
-interface Repeats {
-  readonly first: Sequence;
-  readonly last: OriginMessage;
-}
-
 export class MirrorSession {
   readonly #deps: SessionDependencies;
   readonly #consumer: OriginConsumer;
@@ -89,7 +87,8 @@ export class MirrorSession {
   readonly #subscription: BusSubscription;
   /** The origin's messages up to the position are the copied ones. */
   readonly #isVerified: boolean;
-  #repeats: Repeats | undefined;
+  /** The deliveries up to the position that have no evidence yet. The consumer's `max_ack_pending` bounds their number. */
+  #repeats: HeldMessage[] = [];
   /** The last delivery that was accepted. Its `sequence` never decreases. */
   #last: Pick<DeliveryInfo, "sequence" | "number" | "pending">;
   /** The sequence in the last ack. */
@@ -193,7 +192,7 @@ export class MirrorSession {
       if (!isSameMessage(message.time, { time: recent.timeOf(message.sequence) ?? 0 })) return reconnect();
     }
     if (message.sequence <= position) return this.#handleRepeat(message);
-    if (this.#repeats !== undefined) return void this.#checkRepeats(this.#repeats, true, [message]);
+    if (this.#repeats.length > 0) return void this.#checkRepeats(true, [message]);
     const expected = Math.max(last.sequence, position || consumer.sequence) + 1;
     if (!consumer.mayReorder || message.sequence <= expected) return this.#accept(message);
     // Such an origin reorders once flow control has stalled it, and a new consumer starts with an open window.
@@ -204,7 +203,7 @@ export class MirrorSession {
   }
 
   #handleRepeat(message: OriginMessage): void {
-    const { sequence } = message;
+    const { sequence, time, subject } = message;
     const { position } = this.#progress;
     // An origin that has not reached the start sequence yet delivers from its end.
     if (sequence < this.#consumer.start) {
@@ -214,35 +213,37 @@ export class MirrorSession {
     const needsEvidence = !this.#isVerified && sequence > this.#last.sequence;
     this.#accept(message);
     if (!needsEvidence) return;
-    this.#repeats = { first: this.#repeats?.first ?? sequence, last: message };
-    if (sequence === position) void this.#checkRepeats(this.#repeats, true, []);
+    const checksum = checksumOf(message.payload.subarray(message.data));
+    this.#repeats.push({ sequence, time, subject: decodeText(subject, 0, subject.length), checksum });
+    if (sequence === position) void this.#checkRepeats(true, []);
   }
 
   /**
    * Looks for evidence that the last of the repeats was copied. `isComplete`: the origin has no further message up to the
    * position. Otherwise it waits for acks, and a source would repeat any number of messages.
    */
-  async #checkRepeats({ first, last }: Repeats, isComplete: boolean, held: Event[]): Promise<void> {
+  async #checkRepeats(isComplete: boolean, held: Event[]): Promise<void> {
     const { origin, sink, status, recent, reconnect, restored } = this.#deps;
     const { position, atPosition } = this.#progress;
     this.#held = held;
+    const [first, last] = [required(this.#repeats[0], "a repeat"), required(this.#repeats.at(-1), "a repeat")];
     const known = last.sequence === position ? atPosition.time : recent.timeOf(last.sequence) ?? 0;
-    const stored = isSameMessage(last.time, { time: known }) ? undefined : await sink.findCopy(last.sequence);
+    // The search for the earlier ones can be long.
+    const compared = isSameMessage(last.time, { time: known }) ? [last] : this.#repeats;
+    const stored = await sink.findCopies(compared.map(({ sequence }) => sequence));
     if (this.#isClosed) return;
-    const verdict = verdictOfMessage({ ...last, data: last.payload.subarray(last.data) }, {
-      known,
-      stored,
-      isMirror: sink.isMirror,
-    }, this.#progress);
+    if (stored === undefined) return reconnect(UNREADABLE);
+    const verdict = verdictOfMessages(compared, { known, stored, isMirror: sink.isMirror }, this.#progress);
     if (verdict === "verified") {
-      this.#repeats = status.objection = undefined;
+      this.#repeats = [];
+      status.objection = undefined;
       return this.#release();
     }
-    if (verdict === "reused") return restored(`and has reused sequence ${last.sequence}`);
+    if (verdict === "reused") return restored(`and has reused sequences up to ${last.sequence}`);
     if (isComplete && !sink.isMirror) return restored(`to before message ${position}`);
     const reset = `${apiSubject(origin, "CONSUMER.RESET")}.${this.#consumer.name}`;
     status.objection = failure(
-      `nothing shows that the origin's messages ${first} to ${position} are the copied ones. Unless the origin ` +
+      `nothing shows that the origin's messages ${first.sequence} to ${position} are the copied ones. Unless the origin ` +
         `stream was restored, skip them there with: nats request ${shellWord(reset)} '{"seq":${position + 1}}'`,
     );
     reconnect();
@@ -304,8 +305,7 @@ export class MirrorSession {
     }
     if (flowSubject !== undefined) return this.#handleFlowRequest(flowSubject, lastNumber !== undefined);
     if (lastNumber === undefined) return;
-    const repeats = this.#repeats;
-    if (repeats !== undefined) return void this.#checkRepeats(repeats, repeats.last.pending === 0, []);
+    if (this.#repeats.length > 0) return void this.#checkRepeats(this.#last.pending === 0, []);
     // The origin is idle and not stalled, so whatever was pending has left it.
     status.pending = 0;
     this.#missesNothing();
@@ -324,7 +324,7 @@ export class MirrorSession {
     if (flowSubject !== this.#lastFlowSubject) recent.forgetBefore(this.#acked);
     this.#lastFlowSubject = this.#openFlowSubject = flowSubject;
     const last = this.#last;
-    const acks = isDurable && last.sequence > 0 && this.#repeats === undefined;
+    const acks = isDurable && last.sequence > 0 && this.#repeats.length === 0;
     sink.whenStored(() => {
       if (this.#isClosed) return;
       if (this.#openFlowSubject === flowSubject) this.#openFlowSubject = undefined;

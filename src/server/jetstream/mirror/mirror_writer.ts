@@ -42,7 +42,8 @@ import { NEW_MIRROR } from "./mirror_protocol.ts";
 import { MirrorReader, type ReadOrigin } from "./mirror_reader.ts";
 import type { ConsumerIdentity } from "./origin_client.ts";
 import { resumedOrigin } from "./source_positions.ts";
-import { type CopiedMessage, findCopy } from "./stored_copies.ts";
+import type { StoredCopies } from "./copy_evidence.ts";
+import { findCopies } from "./stored_copies.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 import { fnv1a } from "../../../protocol/bytes/text.ts";
@@ -145,9 +146,9 @@ export class MirrorWriter implements MessageSink {
     return channel === undefined ? { time: 0, kind: "lower bound" } : timeAtPosition(channel, sourceKey(this.#origin));
   }
 
-  async findCopy(sequence: Sequence): Promise<CopiedMessage | undefined> {
+  async findCopies(sequences: readonly Sequence[]): Promise<StoredCopies | undefined> {
     const channel = this.#deps.machine.state.channels.get(this.#channel);
-    return channel && this.#stream && await findCopy(this.#deps, asStream(channel), this.#origin, sequence);
+    return channel && this.#stream && await findCopies(this.#deps, asStream(channel), this.#origin, sequences);
   }
 
   get originCreated(): Micros {
@@ -293,9 +294,7 @@ export class MirrorWriter implements MessageSink {
     const { config } = stream;
     const isExact = allSupport(this.#deps.journal, Feature.originTimes);
     if (this.#builder?.config !== config || this.#builder.isExact !== isExact) {
-      // A mirror's timestamps are the origin's, unless they were raised. Only a standalone recovery needs those.
-      const storesTimes = config.mirror === undefined || !this.#deps.machine.isClustered;
-      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact, storesTimes);
+      this.#builder = new BatchBuilder(this.#channel, this.#origin, config, isExact);
     }
     // Replicas accept any predecessor for an origin's first message, so a refusal of it would not stop the second one.
     const count = this.position === 0 || this.#refusal !== undefined ? 1 : MESSAGES_PER_COMMIT;

@@ -5,22 +5,21 @@
  * after its last ack. It may therefore deliver sequences up to the position, and the ack for them deletes the messages.
  * They count as copies only with evidence: see `mirror_session.ts`.
  */
-import { areEqual } from "../../../protocol/bytes/bytes.ts";
+
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { covers } from "../../../protocol/subjects/subjects.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
+import type { HeldMessage } from "./copy_evidence.ts";
 import {
   type ConsumerRequest,
   failure,
-  type HeldMessage,
   objectIn,
   type OriginConsumer,
   type Reply,
   textsIn,
 } from "./mirror_protocol.ts";
-import { isNewer, isOtherMessage, isOtherStream, isSameMessage, type OriginHistory } from "./origin_history.ts";
-import type { CopiedMessage } from "./stored_copies.ts";
+import { isOtherMessage, isOtherStream, isSameMessage, type OriginHistory } from "./origin_history.ts";
 
 /** How far a stream has copied its origin. */
 export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRestarted"> {
@@ -49,6 +48,8 @@ export interface Lookup {
   /** When the origin stored the message; `undefined` if it lacks the message, or does not show it. */
   readonly time: Nanos | undefined;
   readonly isMissing: boolean;
+  /** Set if the origin has shown its content too. */
+  readonly message?: HeldMessage | undefined;
 }
 
 export interface Evidence {
@@ -72,27 +73,6 @@ export function verdictOfInfo({ history, last, held }: Evidence, progress: CopyP
   if (last < position) return "shorter";
   if (isOtherMessage(held.time, atPosition)) return "reused";
   return held.isMissing || held.time !== undefined ? "incomparable" : "unverified";
-}
-
-export interface CopyEvidence {
-  /** The origin time of the message that was copied under the sequence; 0 if that is not known. */
-  readonly known: Micros;
-  readonly stored: CopiedMessage | undefined;
-  readonly isMirror: boolean;
-}
-
-/** Compares a message up to the position with its copy. Equal data verifies it only if the copy has no time. */
-export function verdictOfMessage(
-  { sequence, time, data }: HeldMessage,
-  { known, stored, isMirror }: CopyEvidence,
-  progress: CopyProgress,
-): Verdict {
-  if ([known, stored?.time ?? 0].some((copied) => isSameMessage(time, { time: copied }))) return "verified";
-  const isReused = sequence === progress.position
-    ? isOtherMessage(time, progress.atPosition)
-    : isNewer(time, progress) && (stored !== undefined || !isMirror);
-  if (isReused || (stored?.data !== undefined && !areEqual(stored.data, data))) return "reused";
-  return stored?.data !== undefined && stored.time === undefined ? "verified" : "incomparable";
 }
 
 export type Continuation =
@@ -142,7 +122,7 @@ export function continuationOf(verdict: Verdict, situation: Situation): Continua
 
 /**
  * On a work queue of nats-server 2.14, an ack deletes all earlier messages, whatever the consumer's filter. `config` is
- * the stream's. This server reports the version 2.14.0.
+ * the stream's. This server reports the version 2.14.0, so that one is left out.
  */
 function acksOtherSubjects({ isDurable, filters }: OriginConsumer, config: Reply): boolean {
   const isAffected = /^2\.14\.[1-9]/.test(String(objectIn(config.metadata)["_nats.ver"]));

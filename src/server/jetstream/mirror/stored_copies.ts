@@ -1,82 +1,112 @@
-/** Finds the message that a mirror or source has stored for an origin sequence. */
+/** Finds the messages that a mirror or source has stored for origin sequences. */
 import type { Clock } from "../../../ports/clock.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
-import type { StreamSource } from "../../../protocol/jetstream/mod.ts";
+import { decodeText } from "../../../protocol/bytes/text.ts";
+import { sourceKey, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../../protocol/messages/message_headers.ts";
 import { readOriginTime } from "../../../protocol/messages/origin_time.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
-import { type Micros, microsFromNanos, type StreamChannel } from "../../../streaming/mod.ts";
+import { copiesRange, microsFromNanos, type StreamChannel } from "../../../streaming/mod.ts";
 import { copyOf, type MessageStores, useStored } from "../read/stored_copy.ts";
+import { checksumOf, type StoredCopies, type StoredCopy } from "./copy_evidence.ts";
 import { originSequences } from "./source_positions.ts";
 
-/** A source's messages have no index, so the stream is searched backwards, within these limits. */
+/** A source's messages have no index, so the stream is searched backwards from its last one, within these limits. */
 const MESSAGES_MAX = 100_000;
 const BYTES_MAX = 256 * 1024 * 1024;
-const MESSAGES_AT_ONCE = 256;
+const MESSAGES_AT_ONCE = 64;
 const BYTES_AT_ONCE = 1024 * 1024;
 
 const parts = new MessageParts();
 
-export interface CopiedMessage {
-  /** When the origin stored it; `undefined` if a source of an earlier release or of nats-server has copied it. */
-  readonly time: Micros | undefined;
-  /** `undefined` in a counter stream with sources, which stores sums. */
-  readonly data: Uint8Array | undefined;
-}
+type Dependencies = MessageStores & { readonly clock: Clock };
 
-/** Returns `undefined` if the stream no longer has the message, or cannot read it now. */
-export async function findCopy(
-  deps: MessageStores & { readonly clock: Clock },
+/** `wanted` is in ascending order. Returns `undefined` if the stream cannot be read now. */
+export async function findCopies(
+  deps: Dependencies,
   channel: StreamChannel,
   origin: StreamSource,
-  sequence: Sequence,
-): Promise<CopiedMessage | undefined> {
+  wanted: readonly Sequence[],
+): Promise<StoredCopies | undefined> {
   try {
-    const { mirror, allow_msg_counter: isCounter } = channel.stream.config;
-    if (mirror === undefined) {
-      const found = await search(deps, channel, origin, sequence);
-      return found && isCounter === true ? { ...found, data: undefined } : found;
-    }
-    return await useStored(deps, channel, sequence, sequence, (_sequence, buffer, start, end) => {
-      const { time, data } = copiedIn(buffer, start, end);
-      return { time: time ?? microsFromNanos(copyOf(sequence, buffer, start, end).time), data };
-    });
+    return await (channel.stream.config.mirror === undefined ? search : read)(deps, channel, origin, wanted);
   } catch (error) {
     if (error instanceof StoreFailed) return undefined;
     throw error;
   }
 }
 
-async function search(
-  { reader, recorder, clock }: MessageStores & { readonly clock: Clock },
-  { name, last }: StreamChannel,
+async function read(
+  deps: Dependencies,
+  channel: StreamChannel,
   origin: StreamSource,
-  wanted: Sequence,
-): Promise<CopiedMessage | undefined> {
-  const originSequenceIn = originSequences(origin);
+  wanted: readonly Sequence[],
+): Promise<StoredCopies> {
+  const found = new Map<Sequence, StoredCopy>();
+  const pauses = new Pauses(deps.clock);
+  for (const sequence of wanted) {
+    const copy = await useStored(deps, channel, sequence, sequence, (_sequence, buffer, start, end) => {
+      const timestamp = microsFromNanos(copyOf(sequence, buffer, start, end).time);
+      return { ...describe(channel, origin, buffer, start, end), timestamp };
+    });
+    if (copy !== undefined) found.set(sequence, copy);
+    if (pauses.isDue) await pauses.pause();
+  }
+  return found;
+}
+
+async function search(
+  { reader, recorder, clock }: Dependencies,
+  channel: StreamChannel,
+  origin: StreamSource,
+  wanted: readonly Sequence[],
+): Promise<StoredCopies> {
+  const { after, last } = copiesRange(channel, sourceKey(origin));
+  const oldest = () => recorder.channels.get(channel.name)?.messages.first ?? Infinity;
+  const first = () => Math.max(after + 1, last - MESSAGES_MAX, oldest());
+  const [found, isWanted, originSequenceIn] = [
+    new Map<Sequence, StoredCopy>(),
+    new Set(wanted),
+    originSequences(origin),
+  ];
   const pauses = new Pauses(clock);
-  const first = () => Math.max(1, last - MESSAGES_MAX, recorder.channels.get(name)?.messages.first ?? Infinity);
-  let found: CopiedMessage | undefined;
   let [isPassed, bytes] = [false, 0];
   const visit = (_sequence: Sequence, buffer: Uint8Array, start: Offset, end: Offset) => {
     bytes += end - start;
     parts.find(buffer, start, end);
     const sequence = originSequenceIn(buffer.subarray(parts.headersStart, parts.headersEnd)) ?? Infinity;
-    isPassed ||= sequence <= wanted;
-    if (sequence === wanted) found = copiedIn(buffer, start, end);
+    isPassed ||= sequence <= (wanted[0] ?? Infinity);
+    if (isWanted.has(sequence)) found.set(sequence, describe(channel, origin, buffer, start, end));
     return true;
   };
   for (let to = last; to >= first() && !isPassed && bytes < BYTES_MAX; to -= MESSAGES_AT_ONCE) {
     for (let at = Math.max(first(), to - MESSAGES_AT_ONCE + 1); at <= to;) {
-      at = await reader.read(name, at, to, BYTES_AT_ONCE, visit);
+      at = await reader.read(channel.name, at, to, BYTES_AT_ONCE, visit);
       if (pauses.isDue) await pauses.pause();
     }
   }
   return found;
 }
 
-function copiedIn(buffer: Uint8Array, start: Offset, end: Offset): CopiedMessage {
+function describe(
+  { stream: { config } }: StreamChannel,
+  origin: StreamSource,
+  buffer: Uint8Array,
+  start: Offset,
+  end: Offset,
+): StoredCopy {
   parts.find(buffer, start, end);
-  return { time: readOriginTime(buffer, parts.subjectEnd, end), data: buffer.slice(parts.dataStart, parts.dataEnd) };
+  const time = readOriginTime(buffer, parts.subjectEnd, end);
+  // A counter stores sums, and the user's consumer may deliver only headers.
+  const isChanged = (config.allow_msg_counter === true && config.mirror === undefined) || origin.consumer !== undefined;
+  const isRenamed = config.subject_transform !== undefined ||
+    origin.subject_transforms?.some(({ dest }) => dest !== "");
+  const subject = decodeText(buffer, parts.subjectStart, parts.subjectEnd);
+  return {
+    time,
+    checksum: isChanged ? undefined : checksumOf(buffer.subarray(parts.dataStart, parts.dataEnd)),
+    // A reply in JSON may not have the exact bytes of any other subject.
+    subject: isRenamed || !/^[!-~]+$/.test(subject) ? undefined : subject,
+  };
 }

@@ -1,0 +1,68 @@
+/** Decides whether messages that an origin holds under copied sequences are those that were copied. */
+import { crcByTables, crcTables } from "../../../protocol/bytes/crc_tables.ts";
+import type { Nanos, Sequence } from "../../../protocol/units.ts";
+import type { Micros } from "../../../streaming/mod.ts";
+import type { CopyProgress, Verdict } from "./origin_check.ts";
+import { isNewer, isOtherMessage, isSameMessage } from "./origin_history.ts";
+
+const IEEE = 0xedb88320;
+let tables: Uint32Array | undefined;
+
+export function checksumOf(data: Uint8Array): number {
+  return crcByTables(tables ??= crcTables(IEEE), data, 0, data.length);
+}
+
+/** A message of the origin. */
+export interface HeldMessage {
+  readonly sequence: Sequence;
+  readonly time: Nanos;
+  readonly subject: string;
+  /** Of its data. */
+  readonly checksum: number;
+}
+
+/** A field is `undefined` if the copy does not have the origin's value. */
+export interface StoredCopy {
+  readonly time: Micros | undefined;
+  readonly subject: string | undefined;
+  readonly checksum: number | undefined;
+  /** In a mirror, the origin's time, unless it was raised to that of an earlier message. */
+  readonly timestamp?: Micros;
+}
+
+/** By origin sequence. */
+export type StoredCopies = ReadonlyMap<Sequence, StoredCopy>;
+
+export interface CopyEvidence {
+  /** The origin time of the message that was copied under the last sequence; 0 if that is not known. */
+  readonly known: Micros;
+  readonly stored: StoredCopies;
+  readonly isMirror: boolean;
+}
+
+/**
+ * `messages` are in ascending order. A restore replaces a suffix of the origin, so the last one verifies all: by its time,
+ * or by its content if an earlier release or nats-server has copied it. Any copy with other content refutes them.
+ */
+export function verdictOfMessages(
+  messages: readonly HeldMessage[],
+  { known, stored, isMirror }: CopyEvidence,
+  progress: CopyProgress,
+): Verdict {
+  const last = messages.at(-1);
+  if (last === undefined) return "incomparable";
+  if (messages.some((message) => differs(message, stored.get(message.sequence)))) return "reused";
+  const copy = stored.get(last.sequence);
+  if ([known, copy?.time ?? copy?.timestamp ?? 0].some((time) => isSameMessage(last.time, { time }))) return "verified";
+  const isReused = last.sequence === progress.position
+    ? isOtherMessage(last.time, progress.atPosition)
+    : isNewer(last.time, progress) && (copy !== undefined || !isMirror);
+  if (isReused) return "reused";
+  return copy?.checksum !== undefined && copy.time === undefined ? "verified" : "incomparable";
+}
+
+/** A transform may have been removed since, so the subject counts only where the time cannot. */
+function differs({ checksum, subject }: HeldMessage, copy: StoredCopy | undefined): boolean {
+  if (copy === undefined) return false;
+  return (copy.checksum ?? checksum) !== checksum || (copy.time === undefined && (copy.subject ?? subject) !== subject);
+}
