@@ -30,6 +30,8 @@ export interface LeafConnectionState {
   readonly roundTrip: Millis;
   /** The time since the last contact. */
   readonly idle: Millis;
+  /** The time since it connected. */
+  readonly age: Millis;
 }
 
 /** The messages that leaf connections have dropped since the start, including connections that are closed. */

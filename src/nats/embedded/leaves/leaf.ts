@@ -90,6 +90,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   readonly #keepalive: LeafKeepalive;
   /** When the keepalive last found that bytes had arrived. */
   #heardAt: Millis = 0;
+  joinedAt: Millis = 0;
   readonly #message = new PeerMessage();
   readonly #wanted: PeerInterests;
   readonly #told: AnnouncedInterest;
@@ -210,7 +211,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.board.joined(this);
     if (this.closed) return;
     this.link.maxWrite = this.#keepalive.spacing;
-    this.#heardAt = this.server.clock.now();
+    this.#heardAt = this.joinedAt = this.server.clock.now();
     this.#keepalive.start();
     void this.#told.announceAll(account, this.board.markOf(account), () => this.#pause());
   }

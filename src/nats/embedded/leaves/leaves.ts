@@ -103,6 +103,7 @@ export class Leaves implements LeafTable, LeafRegistry {
       address: hostPort(leaf.host, leaf.port),
       roundTrip: leaf.roundTrip,
       idle: now - leaf.heardAt,
+      age: now - leaf.joinedAt,
     }));
   }
 

@@ -25,6 +25,7 @@ import {
   type Continuation,
   continuationOf,
   type CopyProgress,
+  droppedCount,
   durableStart,
   type Lookup,
   overlaps,
@@ -66,6 +67,8 @@ interface Attachment {
 
 export interface Connection extends Attachment {
   readonly continuation: Continuation;
+  /** See {@link droppedCount}. */
+  readonly dropped: number;
 }
 
 export class OriginApi {
@@ -122,7 +125,12 @@ export class OriginApi {
       situation.isInterest = await this.#client.sight("end") !== undefined;
     }
     const continuation = continuationOf(verdict, situation);
-    return { consumer, inbox: made.inbox, continuation };
+    return {
+      consumer,
+      inbox: made.inbox,
+      continuation,
+      dropped: droppedCount(consumer, situation.config, progress.position),
+    };
   }
 
   /**

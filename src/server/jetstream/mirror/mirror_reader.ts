@@ -111,7 +111,8 @@ export class MirrorReader {
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
     this.isUnidentified = consumer.history === undefined;
     if (continuation.warns) this.#sink.unverified(position);
-    const isRecorded = consumer.history === undefined || await this.#record(consumer.history, progress);
+    const isRecorded = consumer.history === undefined ||
+      await this.#record(consumer.history, connection.dropped, progress);
     if (epoch !== this.#epoch) return;
     if (!isRecorded) return this.reconnect(NOT_IDENTIFIED);
     this.#session = new MirrorSession(this.#sessionDependencies, connection, progress, continuation.isVerified);
@@ -141,10 +142,10 @@ export class MirrorReader {
   }
 
   /** Reports the messages that the origin has removed, and stores its creation time. Returns false if that has failed. */
-  async #record(history: OriginHistory, { position, created }: CopyProgress): Promise<boolean> {
+  async #record(history: OriginHistory, dropped: number, { position, created }: CopyProgress): Promise<boolean> {
     // The removed messages need not have matched a filter.
     const isWhole = this.#origin.consumer === undefined && originFilters(this.#origin).every((each) => each === ">");
-    if (isWhole) this.#sink.missed(missedCount(history, position, created));
+    if (isWhole) this.#sink.missed(Math.max(dropped, missedCount(history, position, created)));
     const found = microsFromNanos(history.created);
     return found === created || await this.#sink.identify(found);
   }

@@ -7,6 +7,7 @@
  */
 
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
+import { JETSTREAM_NATS_VERSION } from "../../../protocol/nats_version.ts";
 import { covers } from "../../../protocol/subjects/subjects.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
@@ -122,14 +123,29 @@ export function continuationOf(verdict: Verdict, situation: Situation): Continua
 
 /**
  * On a work queue of nats-server 2.14, an ack deletes all earlier messages, whatever the consumer's filter. `config` is
- * the stream's. This server reports the version 2.14.0, so that one is left out.
+ * the stream's.
  */
 function acksOtherSubjects({ isDurable, filters }: OriginConsumer, config: Reply): boolean {
-  const isAffected = /^2\.14\.[1-9]/.test(String(objectIn(config.metadata)["_nats.ver"]));
+  const isAffected = foreignVersion(config).startsWith("2.14.");
   if (!isAffected || !isDurable || filters.length === 0 || config.retention !== "workqueue") return false;
   const hasAnySubject = [config.sources, config.mirror, config.subject_transform].some((each) => each !== undefined);
   const subjects = hasAnySubject ? [">"] : textsIn(config.subjects);
   return !subjects.every((subject) => filters.some((filter) => covers(filter, subject)));
+}
+
+/**
+ * Returns how many messages after the position count as acknowledged. nats-server treats the removal of a delivered message
+ * as a cumulative ack, and deletes the earlier ones too.
+ */
+export function droppedCount({ isDurable, sequence }: OriginConsumer, config: Reply, position: Sequence): number {
+  const isAffected = isDurable && position > 0 && foreignVersion(config) !== "";
+  return isAffected ? Math.max(0, sequence - position) : 0;
+}
+
+/** Returns the version of the nats-server that has this stream; empty if it is not known, or if it may be this server. */
+function foreignVersion({ metadata }: Reply): string {
+  const version = objectIn(metadata)["_nats.ver"];
+  return typeof version === "string" && version !== JETSTREAM_NATS_VERSION ? version : "";
 }
 
 /** A consumer that an origin of unknown retention has lost is created at its beginning. */
