@@ -7,6 +7,11 @@ const SEE_LOG = "Look up the last [ERR] or [WRN] line of the log in docs/trouble
 
 const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
+    pattern: /^(node ".*?": )?the leaf remote .* is not connected: .*Loop detected/,
+    code: "leaf_disconnected",
+    remedy: 'Remove the second way to that hub. The nodes of one cluster belong into the "urls" of one remote.',
+  },
+  {
     pattern: /^(node ".*?": )?the leaf remote .*TLS handshake error: .*certificate/,
     code: "leaf_disconnected",
     remedy: "Check this host's clock, the dates and names of the hub's certificate, and the remote's ca_file. " +

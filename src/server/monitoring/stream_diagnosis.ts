@@ -83,7 +83,7 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
       cause: `${copyText(stream, source)} lacks ${counted(missed, "message", "messages")} that the origin has removed.`,
       remedy:
         "If this stream was restored, only its former store has them. Otherwise raise the origin's limits, or give it " +
-        "discard: new. This warning ends after an hour.",
+        "discard: new. This warning ends after an hour or a restart.",
     });
   }
   const allow = "Export or allow STREAM.INFO of the origin.";
@@ -93,7 +93,9 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
       level: "warning",
       cause: `${copyText(stream, source)} has continued after message ${unverified}, and cannot tell whether the ` +
         "origin was replaced.",
-      remedy: `${allow} This warning ends after an hour. If the origin was replaced, ${restartText(stream, source)}.`,
+      remedy: `${allow} This warning ends after an hour or a restart. If the origin was replaced, ${
+        restartText(stream, source)
+      }.`,
     });
   } else if (isUnidentified) {
     const cause = `${copyText(stream, source)} cannot always tell whether the origin was replaced.`;

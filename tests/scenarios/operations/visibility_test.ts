@@ -283,3 +283,11 @@ siteTest("doctor reports a follower in lame duck mode", { nodes: 3 }, async (sit
   const [{ code, cause }] = await findings();
   assert.match(`${code} ${cause}`, new RegExp(`^node_silent Node "${follower.name}": lame duck mode`));
 });
+
+siteTest("doctor names the loop of two remotes to one cluster", { nodes: 3, config: HUB }, async (site) => {
+  const config = edgeConfig().replace(/\[(.*)\]/, (_all, remote) => `[${remote}, ${remote.replace(".0.1:", ".0.2:")}]`);
+  const edge = await site.startOther("shop", `${config}\nstreaming { id: shop }`);
+  await site.sleep(10_000);
+  const [{ cause, remedy }] = (await admin(edge, "doctor.info")).findings;
+  assert.match(`${cause} ${remedy}`, /Loop detected .* "urls" of one remote/);
+});

@@ -41,6 +41,8 @@ const LASTING = /Loop detected|same cluster name|minimum version/i;
 export class DialedLeaf extends Leaf {
   readonly #dial: LeafDial;
   readonly #info: HubInfo;
+  /** A lasting error that this server has found. */
+  #failure: string | undefined;
   /** The hub's last error that ends a connection. */
   #refusal: string | undefined;
 
@@ -114,7 +116,7 @@ export class DialedLeaf extends Leaf {
 
   protected override left(reason: string): void {
     super.left(reason);
-    this.#dial.ended(this.#refusal === undefined ? reason : `the hub replied ${this.#refusal}`);
+    this.#dial.ended(this.#refusal === undefined ? this.#failure ?? reason : `the hub replied ${this.#refusal}`);
   }
 
   protected override logClose(text: string): void {
@@ -122,6 +124,7 @@ export class DialedLeaf extends Leaf {
   }
 
   protected override logFailure(reason: string, logged: string): void {
+    if (LASTING.test(logged)) this.#failure = logged;
     if (!this.isQuiet) super.logFailure(reason, logged);
   }
 }

@@ -90,7 +90,7 @@ export class OriginApi {
     this.predecessors = new Predecessors(own, origin, identity.name, identity.metadata);
   }
 
-  get client(): Pick<OriginClient, "deleteConsumer" | "whenDrained" | "abandon"> {
+  get client(): Pick<OriginClient, "deleteConsumer" | "whenDrained" | "abandon" | "hasTwoLinks"> {
     return this.#client;
   }
 
@@ -107,6 +107,9 @@ export class OriginApi {
     this.#holder = undefined;
     // Only this server, since 1.6.0, describes the stream in its reply. Info from before could be of an earlier stream.
     const info = made.consumer.originLast === undefined ? await this.#info() : {};
+    const refusal = errorIn(info);
+    // Unlike a denial, an error such as a missing leader passes.
+    if (refusal !== undefined && refusal.err_code > 0) return refusal;
     const history = historyInInfo(info) ?? made.consumer.history;
     const consumer = { ...made.consumer, history, originLast: made.consumer.originLast ?? lastInInfo(info) };
     const previous = made.consumer.originLast === undefined || consumer.isDurable
@@ -163,12 +166,14 @@ export class OriginApi {
     const { history, originLast: last = position } = consumer;
     const isOverlapping = overlaps(consumer, position);
     if (history === undefined) {
-      if (!isOverlapping) return "verified";
+      if (!isOverlapping) return "incomparable";
       const sight = (start: SurveyStart) => this.#client.sight(start);
       return this.#origin.consumer === undefined ? surveyOrigin(position, atPosition, sight) : "unverified";
     }
     if (isRecreated(history, position, time, created)) return "new stream";
-    if (history.first > position || (!isOverlapping && !isOtherStream(history, created))) return "verified";
+    if (history.first > position) return "verified";
+    // A clustered nats-server can reply before it has reset the consumer, so the session still checks any repeats.
+    if (!isOverlapping && !isOtherStream(history, created)) return "incomparable";
     const held = previous ?? (last < position ? MISSING : await this.#lookUp(position));
     const verdict = verdictOfInfo({ history, last, held }, progress);
     // The clock of an earlier release can repeat a time.

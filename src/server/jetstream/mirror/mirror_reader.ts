@@ -21,6 +21,9 @@ const RETRY_LAST: Millis = 10_000;
 /** How long the deletion of the consumer is retried while the origin is unreachable. */
 const REMOVAL_TIMEOUT: Millis = 3_600_000;
 const NOT_IDENTIFIED = failure("the origin's creation time could not be stored");
+const TWO_LINKS = failure(
+  "the origin's messages arrive twice: give its server one remote for this cluster, with all URLs",
+);
 const TWO_ORIGINS = failure("two servers reply for the origin: stop one of them, or give it another domain");
 
 export interface ReaderDependencies {
@@ -78,6 +81,11 @@ export class MirrorReader {
     );
     this.#throttle = throttle;
     this.#sink = sink;
+  }
+
+  /** Why nothing is being read, or not reliably. */
+  get problem(): ApiError | undefined {
+    return this.#api.client.hasTwoLinks ? TWO_LINKS : this.status.error ?? this.status.objection;
   }
 
   /** Starts a session after the sink's position. */

@@ -179,7 +179,7 @@ export class MirrorWriter implements MessageSink {
     if (this.position > 0) return;
     this.#unverified = { position: 0, at: -Infinity };
     log.warn(
-      `Stream "${stream.config.name}": its source "${this.#origin.name}" was recreated, restored or reset after message ${position}, ` +
+      `Stream "${stream.config.name}": its source "${this.#origin.name}" was reset, recreated or possibly restored after message ${position}, ` +
         "and is copied from its beginning",
     );
   }
@@ -247,10 +247,10 @@ export class MirrorWriter implements MessageSink {
 
   /** The lag and the error that stream info reports. The lag includes messages that are received but not stored. */
   status(): { readonly lag: number; readonly active: number; readonly error?: ApiError } {
-    const { heardAt, pending, error: problem, objection } = this.#reader.status;
+    const { heardAt, pending } = this.#reader.status;
     const active = heardAt === undefined ? -1 : Math.round((this.#deps.clock.now() - heardAt) * MILLISECOND);
     const status = { lag: pending + this.#queue.length, active };
-    const error = problem ?? objection ?? this.#refusal;
+    const error = this.#reader.problem ?? this.#refusal;
     if (error === undefined) return status;
     const { isMirror } = this;
     if (error === NOT_FLOW_CONTROLLED) return { ...status, error: withoutFlowControl(isMirror) };

@@ -40,7 +40,7 @@ export type Verdict =
   | "reused"
   /** It ends before the position. */
   | "shorter"
-  /** It has no message at the position, or the copy does not know the time of its own. */
+  /** Nothing was compared: it lacks the message, the copy has no record of it, or there was no need. */
   | "incomparable"
   /** It has refused a check. */
   | "unverified";
@@ -137,8 +137,12 @@ function acksOtherSubjects({ isDurable, filters }: OriginConsumer, config: Reply
  * Returns how many messages after the position count as acknowledged. nats-server treats the removal of a delivered message
  * as a cumulative ack, and deletes the earlier ones too.
  */
-export function droppedCount({ isDurable, sequence }: OriginConsumer, config: Reply, position: Sequence): number {
-  const isAffected = isDurable && position > 0 && foreignVersion(config) !== "";
+export function droppedCount(
+  { isDurable, sequence, number }: OriginConsumer,
+  config: Reply,
+  position: Sequence,
+): number {
+  const isAffected = isDurable && number === 0 && position > 0 && foreignVersion(config) !== "";
   return isAffected ? Math.max(0, sequence - position) : 0;
 }
 

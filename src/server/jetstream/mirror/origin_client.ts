@@ -27,6 +27,7 @@ const TIMEOUT: Millis = 5_000;
 export const CHECK_TIMEOUT: Millis = 2_000;
 /** A second server may have a much slower link than the first. */
 const OTHER_REPLIES_TIME: Millis = 120_000;
+const OTHER_REPLIES_MAX = 8;
 export const NO_CONSUMER = failure("the origin's reply names no consumer");
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -60,11 +61,18 @@ export class OriginClient {
   /** Which of the {@link createSubjects} is tried first. */
   #form = 0;
   #roundTrip: Millis = 0;
+  /** When the same reply last arrived twice. */
+  #repeatedAt: Millis = -Infinity;
 
   constructor(deps: ClientDependencies, origin: StreamSource, identity: ConsumerIdentity) {
     this.#deps = deps;
     this.#origin = origin;
     this.#identity = identity;
+  }
+
+  /** One server with two links to this cluster executes each request twice, and each reply arrives twice. */
+  get hasTwoLinks(): boolean {
+    return this.#deps.clock.now() - this.#repeatedAt < OTHER_REPLIES_TIME;
   }
 
   /** Waits for as long as the link may be slow: see `mirror_probes.ts`. */
@@ -157,7 +165,12 @@ export class OriginClient {
 
   /** A server's reply precedes its first flow control request, so it arrives before anything is acknowledged there. */
   get #otherServers(): FurtherReplies {
+    const seen = new Set<string>();
     const receive = (payload: Uint8Array) => {
+      const text = decoder.decode(payload);
+      if (seen.has(text)) this.#repeatedAt = this.#deps.clock.now();
+      if (this.hasTwoLinks || seen.size >= OTHER_REPLIES_MAX) return;
+      seen.add(text);
       if (consumerIn(parsed("", { kind: "reply", payload }), this.#identity.name) !== undefined) {
         this.#deps.duplicated();
       }
