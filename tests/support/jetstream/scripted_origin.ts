@@ -52,8 +52,8 @@ export class ScriptedOrigin {
     });
   }
 
-  exportInfo(): void {
-    this.#serve("STREAM.INFO.O", () => ({ state: { first_seq: this.held[0], last_seq: this.held.at(-1) } }));
+  exportInfo(created?: string): void {
+    this.#serve("STREAM.INFO.O", () => ({ created, state: { first_seq: this.held[0], last_seq: this.held.at(-1) } }));
   }
 
   /** The start sequences of the consumers, except those that were followed by another at once and so never read. */

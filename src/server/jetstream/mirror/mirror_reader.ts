@@ -20,6 +20,9 @@ const RETRY_FIRST: Millis = 250;
 const RETRY_LAST: Millis = 10_000;
 /** How long the deletion of the consumer is retried while the origin is unreachable. */
 const REMOVAL_TIMEOUT: Millis = 3_600_000;
+/** With the backoff, these take about two minutes. */
+const CHECKS_MAX = 15;
+const NO_INFO = failure("timeout: the origin does not reply to STREAM.INFO");
 const NOT_IDENTIFIED = failure("the origin's creation time could not be stored");
 const TWO_LINKS = failure(
   "the origin's messages arrive twice: give its server one remote for this cluster, with all URLs",
@@ -54,6 +57,8 @@ export class MirrorReader {
   /** Incremented by `stop`, so that replies and callbacks of earlier sessions are ignored. */
   #epoch = 0;
   #isClosed = false;
+  /** The consecutive connections that have ended because the origin could not be checked. */
+  #inconclusive = 0;
   #retryAfter = RETRY_FIRST;
   #lastPosition: Sequence = 0;
   readonly status: OriginStatus = { heardAt: undefined, pending: 0, error: undefined, objection: undefined, misses: 0 };
@@ -115,6 +120,10 @@ export class MirrorReader {
     if (continuation.kind === "stop") return this.reconnect(continuation.error);
     if (continuation.kind === "new stream") return this.#followNewStream(consumer, epoch);
     if (continuation.kind === "restored") return this.#followRestoredStream(`to before message ${position}`);
+    // An origin that has shown its info before may only lack a leader now.
+    const mayPass = continuation.warns && consumer.history === undefined && progress.created > 0;
+    if (mayPass && ++this.#inconclusive < CHECKS_MAX) return this.reconnect(NO_INFO);
+    this.#inconclusive = 0;
     // On that release a consumer excludes all others from a work queue until it is deleted.
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
     this.isUnidentified = consumer.history === undefined;

@@ -9,7 +9,7 @@ import { type Journal, NotCommitted } from "../../../ports/journal.ts";
 import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../../protocol/messages/message_headers.ts";
 import { Nuid } from "../../../protocol/nuid.ts";
-import { MARKS, type Publish } from "../../../protocol/operations/operations.ts";
+import { MARKS, type Operation } from "../../../protocol/operations/operations.ts";
 import { StreamWrites } from "../../publish/mod.ts";
 import { Mirrors } from "./mirrors.ts";
 import { republishStored } from "../publish/republishing.ts";
@@ -31,7 +31,8 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
   const { machine } = driver;
   /** The subject and the headers of each message that was stored. */
   const written: [string, string][] = [];
-  const apply = (operation: Publish) => {
+  const apply = (operation: Operation) => {
+    if (operation.kind !== "publish") return machine.apply(operation, 1, driver.now);
     const { count, bytes, bounds } = machine.stage(operation, driver.channel(CHANNEL).last);
     for (let i = 0, parts = new MessageParts(); i < count; i++) {
       parts.find(bytes, bounds[i * MARKS]!, bounds[i * MARKS + 1]!);
@@ -41,7 +42,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     return machine.apply(operation, 1, driver.now);
   };
   const hooks = { before: () => Promise.resolve(), after: () => {} };
-  const commit = async (operations: readonly Publish[]) => {
+  const commit = async (operations: readonly Operation[]) => {
     await hooks.before();
     const outcomes = operations.map(apply);
     hooks.after();
@@ -376,4 +377,24 @@ Deno.test("many sources start in groups, and one that is removed before its turn
   await configure({ sources: sources.slice(-2) });
   await clock.advance(1_200);
   assert.deepEqual([origin.created.length, new Set(origin.deleted).size], [12, 1_098]);
+});
+
+Deno.test("a copy waits for a while if a known origin withholds its info", async () => {
+  const { clock, net, origin, status } = await fixture("limits", SOURCE, [1]);
+  origin.exportInfo("1970-01-01T00:00:00.000001Z");
+  origin.storedAt = "1970-01-01T00:00:00.000001Z";
+  origin.deliver([1]);
+  const reconnect = async (time: number) => {
+    origin.lose();
+    origin.heartbeat();
+    await clock.advance(time);
+  };
+  await reconnect(1_000);
+  net.fate = (_from, _to, subject) => subject.includes("STREAM.INFO") ? [] : undefined;
+  await reconnect(0);
+  const errors = [];
+  for (let i = 0; i < 600; i++, await clock.advance(1_000)) errors.push(status().error?.description);
+  const [first, end] = [errors.findIndex((each) => /STREAM.INFO/.test(each ?? "")), errors.lastIndexOf(undefined)];
+  assert.ok(errors.slice(first, first + 100).every((each) => each !== undefined), "it waits");
+  assert.ok(first >= 0 && end > first, "it continues");
 });
