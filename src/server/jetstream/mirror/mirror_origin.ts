@@ -47,6 +47,8 @@ import { Predecessors } from "./predecessors.ts";
 import { lastSequenceIn } from "./sequence_search.ts";
 
 const NO_MESSAGE_FOUND = 10037;
+/** JetStream is unavailable, the stream is not found, and the stream is offline. */
+const PASSING = [10008, 10059, 10118];
 const MISSING: Lookup = { time: undefined, isMissing: true };
 
 /** The consumer that a configuration names has another ack policy than `flow_control`. */
@@ -107,15 +109,15 @@ export class OriginApi {
     this.#holder = undefined;
     // Only this server, since 1.6.0, describes the stream in its reply. Info from before could be of an earlier stream.
     const info = made.consumer.originLast === undefined ? await this.#info() : {};
-    const refusal = errorIn(info);
-    // Unlike a denial, an error such as a missing leader passes.
-    if (refusal !== undefined && refusal.err_code > 0) return refusal;
+    const refusal = passingErrorIn(info);
+    if (refusal !== undefined) return refusal;
     const history = historyInInfo(info) ?? made.consumer.history;
     const consumer = { ...made.consumer, history, originLast: made.consumer.originLast ?? lastInInfo(info) };
     const previous = made.consumer.originLast === undefined || consumer.isDurable
       ? undefined
       : { time: consumer.previousTime, isMissing: consumer.previousTime === undefined };
     const verdict = progress.position === 0 ? "verified" : await this.#check(consumer, progress, previous);
+    if (typeof verdict !== "string") return verdict;
     const situation = {
       origin,
       consumer,
@@ -161,7 +163,11 @@ export class OriginApi {
   }
 
   /** `previous` is the message at the position, if the reply has described it. */
-  async #check(consumer: OriginConsumer, progress: CopyProgress, previous: Lookup | undefined): Promise<Verdict> {
+  async #check(
+    consumer: OriginConsumer,
+    progress: CopyProgress,
+    previous: Lookup | undefined,
+  ): Promise<Verdict | ApiError> {
     const { position, atPosition, time, created } = progress;
     const { history, originLast: last = position } = consumer;
     const isOverlapping = overlaps(consumer, position);
@@ -175,6 +181,7 @@ export class OriginApi {
     // A clustered nats-server can reply before it has reset the consumer, so the session still checks any repeats.
     if (!isOverlapping && !isOtherStream(history, created)) return "incomparable";
     const held = previous ?? (last < position ? MISSING : await this.#lookUp(position));
+    if ("err_code" in held) return held;
     const verdict = verdictOfInfo({ history, last, held }, progress);
     // The clock of an earlier release can repeat a time.
     if (verdict === "verified" && held.message !== undefined) return await this.#compare(held.message, progress);
@@ -184,8 +191,10 @@ export class OriginApi {
   }
 
   /** A consumer shows the message if the origin does not export it. */
-  async #lookUp(seq: Sequence): Promise<Lookup> {
+  async #lookUp(seq: Sequence): Promise<Lookup | ApiError> {
     const reply = await this.#get({ seq });
+    const refusal = passingErrorIn(reply);
+    if (refusal !== undefined) return refusal;
     const message = messageIn(reply);
     const isMissing = errorIn(reply)?.err_code === NO_MESSAGE_FOUND;
     if (message !== undefined || isMissing || this.#origin.consumer !== undefined) {
@@ -268,6 +277,12 @@ export class OriginApi {
   #get(request: object): Promise<Reply> {
     return this.#client.request(apiSubject(this.#origin, "STREAM.MSG.GET"), request, CHECK_TIMEOUT);
   }
+}
+
+/** A denied request gets no reply, and will not get one later. A missing leader or stream is worth another attempt. */
+function passingErrorIn(reply: Reply): ApiError | undefined {
+  const error = errorIn(reply);
+  return error !== undefined && PASSING.includes(error.err_code) ? error : undefined;
 }
 
 /** Returns `undefined` unless the reply is a message. */

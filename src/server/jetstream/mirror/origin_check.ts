@@ -5,7 +5,6 @@
  * after its last ack. It may therefore deliver sequences up to the position, and the ack for them deletes the messages.
  * They count as copies only with evidence: see `mirror_session.ts`.
  */
-
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { JETSTREAM_NATS_VERSION } from "../../../protocol/nats_version.ts";
 import { covers } from "../../../protocol/subjects/subjects.ts";
@@ -176,9 +175,8 @@ export function durableStart(
   retention: unknown,
 ): Pick<ConsumerRequest, "origin" | "position" | "wasRestarted"> | undefined {
   if (retention === "limits") return undefined;
-  // Releases before 1.5.0 recorded no time. Some left the copied messages in the queue, and nothing could verify those.
-  if (retention !== "interest" && time === 0) return undefined;
-  if (retention === "workqueue") return { origin, position: 0, wasRestarted };
+  // Releases before 1.5.0 recorded no time. Some left the copied messages in the queue, where they stay.
+  if (retention === "workqueue") return time === 0 ? undefined : { origin, position: 0, wasRestarted };
   const { opt_start_time: _time, ...untimed } = origin;
   return { origin: retention === "interest" ? untimed : origin, position: 0, wasRestarted: true };
 }
