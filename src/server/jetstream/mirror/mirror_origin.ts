@@ -47,8 +47,8 @@ import { Predecessors } from "./predecessors.ts";
 import { lastSequenceIn } from "./sequence_search.ts";
 
 const NO_MESSAGE_FOUND = 10037;
-/** JetStream is unavailable, the stream is not found, and the stream is offline. */
-const PASSING = [10008, 10059, 10118];
+/** JetStream is unavailable, and the stream is offline. */
+const PASSING = [10008, 10118];
 const MISSING: Lookup = { time: undefined, isMissing: true };
 
 /** The consumer that a configuration names has another ack policy than `flow_control`. */
@@ -279,7 +279,7 @@ export class OriginApi {
   }
 }
 
-/** A denied request gets no reply, and will not get one later. A missing leader or stream is worth another attempt. */
+/** A denied request gets no reply, and will not get one later. A missing leader is worth another attempt. */
 function passingErrorIn(reply: Reply): ApiError | undefined {
   const error = errorIn(reply);
   return error !== undefined && PASSING.includes(error.err_code) ? error : undefined;

@@ -115,7 +115,9 @@ export class MirrorReader {
     const { consumer, continuation } = connection;
     const isReplaced = continuation.kind === "new stream" || continuation.kind === "restored";
     // The reply of a second server may still be on its way.
-    if (isReplaced || this.status.objection === TWO_ORIGINS) await sleep(this.#deps.clock, CHECK_TIMEOUT);
+    const awaitsSecondReply = (isReplaced && this.#origin.external !== undefined) ||
+      this.status.objection === TWO_ORIGINS;
+    if (awaitsSecondReply) await sleep(this.#deps.clock, CHECK_TIMEOUT);
     if (epoch !== this.#epoch) return;
     if (continuation.kind === "stop") return this.reconnect(continuation.error);
     if (continuation.kind === "new stream") return this.#followNewStream(consumer, epoch);
