@@ -1,28 +1,11 @@
 /** Decides whether messages that an origin holds under copied sequences are those that were copied. */
-import { crcByTables, crcTables } from "../../../protocol/bytes/crc_tables.ts";
-import type { Nanos, Sequence } from "../../../protocol/units.ts";
+import type { Sequence } from "../../../protocol/units.ts";
 import type { Micros } from "../../../streaming/mod.ts";
 import type { CopyProgress, Verdict } from "./origin_check.ts";
-import { isNewer, isOtherMessage, isSameMessage } from "./origin_history.ts";
-
-const IEEE = 0xedb88320;
-let tables: Uint32Array | undefined;
-
-export function checksumOf(data: Uint8Array): number {
-  return crcByTables(tables ??= crcTables(IEEE), data, 0, data.length);
-}
-
-/** A message of the origin. */
-export interface HeldMessage {
-  readonly sequence: Sequence;
-  readonly time: Nanos;
-  readonly subject: string;
-  /** Of its data. */
-  readonly checksum: number;
-}
+import { type HeldMessage, isNewer, isOtherMessage, isSameMessage } from "./origin_history.ts";
 
 /** A field is `undefined` if the copy does not have the origin's value. */
-export interface StoredCopy {
+export interface CopyFingerprint {
   readonly time: Micros | undefined;
   readonly subject: string | undefined;
   readonly checksum: number | undefined;
@@ -31,7 +14,7 @@ export interface StoredCopy {
 }
 
 /** By origin sequence. */
-export type StoredCopies = ReadonlyMap<Sequence, StoredCopy>;
+export type StoredCopies = ReadonlyMap<Sequence, CopyFingerprint>;
 
 export interface CopyEvidence {
   /** The origin time of the message that was copied under the last sequence; 0 if that is not known. */
@@ -62,7 +45,7 @@ export function verdictOfMessages(
 }
 
 /** A transform may have been removed since, so the subject counts only where the time cannot. */
-function differs({ checksum, subject }: HeldMessage, copy: StoredCopy | undefined): boolean {
+function differs({ checksum, subject }: HeldMessage, copy: CopyFingerprint | undefined): boolean {
   if (copy === undefined) return false;
   return (copy.checksum ?? checksum) !== checksum || (copy.time === undefined && (copy.subject ?? subject) !== subject);
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type HeldMessage, type StoredCopy, verdictOfMessages } from "./copy_evidence.ts";
+import type { HeldMessage } from "./origin_history.ts";
+import { type CopyFingerprint, verdictOfMessages } from "./copy_evidence.ts";
 import type { CopyProgress, Verdict } from "./origin_check.ts";
 
 /** The copy has reached message 6, which is from second 60. */
@@ -19,13 +20,13 @@ const [FOURTH, FIFTH] = [4, 5].map((n): HeldMessage => ({
   checksum: n,
 }));
 
-function copy(sequence: number, changes: Partial<StoredCopy> = {}): [number, StoredCopy] {
+function copy(sequence: number, changes: Partial<CopyFingerprint> = {}): [number, CopyFingerprint] {
   return [sequence, { time: sequence * 10e6, subject: "o", checksum: sequence, ...changes }];
 }
 
 const UNTIMED = { time: undefined };
 
-const CASES: [string, [number, StoredCopy][], Verdict][] = [
+const CASES: [string, [number, CopyFingerprint][], Verdict][] = [
   ["the same last message", [copy(5)], "verified"],
   ["only an earlier message", [copy(4)], "incomparable"],
   ["the same data from another time", [copy(5, { time: 51e6 })], "incomparable"],

@@ -1,8 +1,9 @@
 /** Creates the consumer of a mirror or source, and gathers the evidence that `origin_check.ts` decides on. */
 import { Buffer } from "node:buffer";
+import { crc32 } from "node:zlib";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
-import { checksumOf, type HeldMessage, verdictOfMessages } from "./copy_evidence.ts";
+import { verdictOfMessages } from "./copy_evidence.ts";
 import type { MessageSink } from "./message_sink.ts";
 import {
   apiSubject,
@@ -21,6 +22,7 @@ import {
   timeIn,
 } from "./mirror_protocol.ts";
 import {
+  acksOtherSubjects,
   beginsTooEarly,
   type Continuation,
   continuationOf,
@@ -41,7 +43,7 @@ import {
   OriginClient,
   type WantedConsumer,
 } from "./origin_client.ts";
-import { isOtherStream, isRecreated } from "./origin_history.ts";
+import { type HeldMessage, isOtherStream, isRecreated } from "./origin_history.ts";
 import { surveyOrigin, type SurveyStart } from "./origin_survey.ts";
 import { Predecessors } from "./predecessors.ts";
 import { lastSequenceIn } from "./sequence_search.ts";
@@ -123,10 +125,10 @@ export class OriginApi {
       consumer,
       progress,
       config: objectIn(info.config),
-      isInterest: retention === "interest",
+      isInterest: [retention, objectIn(info.config).retention].includes("interest"),
     };
     // A work queue refuses this consumer.
-    if (retention === undefined && beginsTooEarly(situation)) {
+    if (situation.config.retention === undefined && (beginsTooEarly(situation) || acksOtherSubjects(situation))) {
       situation.isInterest = await this.#client.sight("end") !== undefined;
     }
     const continuation = continuationOf(verdict, situation);
@@ -134,7 +136,7 @@ export class OriginApi {
       consumer,
       inbox: made.inbox,
       continuation,
-      dropped: droppedCount(consumer, situation.config, progress.position),
+      dropped: droppedCount(consumer, progress.position),
     };
   }
 
@@ -290,5 +292,5 @@ function messageIn({ message }: Reply): HeldMessage | undefined {
   const { seq, time: text, subject, data = "" } = objectIn(message);
   const [sequence, time] = [countIn(seq), timeIn(text)];
   if (sequence === 0 || time === 0n || typeof data !== "string") return undefined;
-  return { sequence, time, subject: String(subject), checksum: checksumOf(Buffer.from(data, "base64")) };
+  return { sequence, time, subject: String(subject), checksum: crc32(Buffer.from(data, "base64")) };
 }

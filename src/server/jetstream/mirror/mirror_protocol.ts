@@ -1,5 +1,6 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
+import { JETSTREAM_NATS_VERSION } from "../../../protocol/nats_version.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
 
@@ -43,6 +44,8 @@ export interface OriginConsumer {
   readonly sequence: Sequence;
   readonly number: number;
   readonly pending: number;
+  /** The version of the nats-server that has it; empty if that is not known, or if it may be this server. */
+  readonly natsVersion: string;
   /** Its subject filters; none means all subjects. */
   readonly filters: readonly string[];
   /** Absent unless the origin's reply has it. */
@@ -150,11 +153,18 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     sequence: countIn(delivered.stream_seq),
     number: countIn(delivered.consumer_seq),
     pending: countIn(reply.num_pending),
+    natsVersion: natsVersionIn(config),
     filters: textsIn(config.filter_subjects ?? [config.filter_subject]),
     history: historyIn(objectIn(reply.stream_history)),
     originLast: last === undefined ? undefined : countIn(last),
     previousTime: timeIn(previousTime) || undefined,
   };
+}
+
+/** The replies of nats-server 2.14.0 cannot be told from those of this server, which reports that version. */
+function natsVersionIn({ metadata }: Reply): string {
+  const version = objectIn(metadata)["_nats.ver"];
+  return typeof version === "string" && version !== JETSTREAM_NATS_VERSION ? version : "";
 }
 
 /** Returns `undefined` unless the reply is stream info. */

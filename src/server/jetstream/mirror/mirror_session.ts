@@ -9,6 +9,7 @@
  *   under its sequence. A restored origin can have new messages there, with any time.
  * - A session never ends because its link is slow: see `mirror_probes.ts`.
  */
+import { crc32 } from "node:zlib";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import { required } from "../../../protocol/assert.ts";
@@ -17,7 +18,7 @@ import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts"
 import { shellWord } from "../../../protocol/shell_word.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { microsFromNanos } from "../../../streaming/mod.ts";
-import { checksumOf, type HeldMessage, verdictOfMessages } from "./copy_evidence.ts";
+import { verdictOfMessages } from "./copy_evidence.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
 import type { Connection, OriginApi } from "./mirror_origin.ts";
 import {
@@ -32,7 +33,7 @@ import {
   statusIn,
 } from "./mirror_protocol.ts";
 import type { CopyProgress } from "./origin_check.ts";
-import { isSameMessage } from "./origin_history.ts";
+import { type HeldMessage, isSameMessage } from "./origin_history.ts";
 import type { RecentCopies } from "./recent_copies.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
@@ -213,7 +214,7 @@ export class MirrorSession {
     const needsEvidence = !this.#isVerified && sequence > this.#last.sequence;
     this.#accept(message);
     if (!needsEvidence) return;
-    const checksum = checksumOf(message.payload.subarray(message.data));
+    const checksum = crc32(message.payload.subarray(message.data));
     this.#repeats.push({ sequence, time, subject: decodeText(subject, 0, subject.length), checksum });
     if (sequence === position) void this.#checkRepeats(true, []);
   }

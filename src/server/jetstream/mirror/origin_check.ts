@@ -6,20 +6,19 @@
  * They count as copies only with evidence: see `mirror_session.ts`.
  */
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
-import { JETSTREAM_NATS_VERSION } from "../../../protocol/nats_version.ts";
+
 import { covers } from "../../../protocol/subjects/subjects.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
-import type { HeldMessage } from "./copy_evidence.ts";
+
+import { type ConsumerRequest, failure, type OriginConsumer, type Reply, textsIn } from "./mirror_protocol.ts";
 import {
-  type ConsumerRequest,
-  failure,
-  objectIn,
-  type OriginConsumer,
-  type Reply,
-  textsIn,
-} from "./mirror_protocol.ts";
-import { isOtherMessage, isOtherStream, isSameMessage, type OriginHistory } from "./origin_history.ts";
+  type HeldMessage,
+  isOtherMessage,
+  isOtherStream,
+  isSameMessage,
+  type OriginHistory,
+} from "./origin_history.ts";
 
 /** How far a stream has copied its origin. */
 export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRestarted"> {
@@ -109,9 +108,10 @@ export function continuationOf(verdict: Verdict, situation: Situation): Continua
       ? { kind: "restored" }
       : replaced(`the origin ends before message ${position}, which is stored here`);
   }
-  if (acksOtherSubjects(consumer, situation.config)) {
+  if (acksOtherSubjects(situation)) {
     const problem = "nats-server 2.14 would delete the subjects of the work queue that the filter leaves out";
-    return { kind: "stop", error: failure(`${problem}: upgrade that server to 2.15, or remove the filter`) };
+    const other = situation.config.retention === undefined ? "allow STREAM.INFO" : "remove the filter";
+    return { kind: "stop", error: failure(`${problem}: upgrade that server to 2.15, or ${other}`) };
   }
   if (beginsTooEarly(situation)) {
     const problem = `its consumer ${consumer.name} begins before opt_start_seq, and would empty a work queue`;
@@ -120,13 +120,11 @@ export function continuationOf(verdict: Verdict, situation: Situation): Continua
   return { kind: "read", isVerified: verdict === "verified", warns: verdict === "unverified" && skips };
 }
 
-/**
- * On a work queue of nats-server 2.14, an ack deletes all earlier messages, whatever the consumer's filter. `config` is
- * the stream's.
- */
-function acksOtherSubjects({ isDurable, filters }: OriginConsumer, config: Reply): boolean {
-  const isAffected = foreignVersion(config).startsWith("2.14.");
-  if (!isAffected || !isDurable || filters.length === 0 || config.retention !== "workqueue") return false;
+/** On a work queue of nats-server 2.14, an ack deletes all earlier messages, whatever the consumer's filter. */
+export function acksOtherSubjects({ consumer, config, isInterest }: Situation): boolean {
+  const { natsVersion, isDurable, filters } = consumer;
+  if (!natsVersion.startsWith("2.14.") || !isDurable || filters.length === 0 || isInterest) return false;
+  if (config.retention === undefined) return !filters.includes(">");
   const hasAnySubject = [config.sources, config.mirror, config.subject_transform].some((each) => each !== undefined);
   const subjects = hasAnySubject ? [">"] : textsIn(config.subjects);
   return !subjects.every((subject) => filters.some((filter) => covers(filter, subject)));
@@ -136,19 +134,9 @@ function acksOtherSubjects({ isDurable, filters }: OriginConsumer, config: Reply
  * Returns how many messages after the position count as acknowledged. nats-server treats the removal of a delivered message
  * as a cumulative ack, and deletes the earlier ones too.
  */
-export function droppedCount(
-  { isDurable, sequence, number }: OriginConsumer,
-  config: Reply,
-  position: Sequence,
-): number {
-  const isAffected = isDurable && number === 0 && position > 0 && foreignVersion(config) !== "";
+export function droppedCount({ isDurable, sequence, number, natsVersion }: OriginConsumer, position: Sequence): number {
+  const isAffected = isDurable && number === 0 && position > 0 && natsVersion !== "";
   return isAffected ? Math.max(0, sequence - position) : 0;
-}
-
-/** Returns the version of the nats-server that has this stream; empty if it is not known, or if it may be this server. */
-function foreignVersion({ metadata }: Reply): string {
-  const version = objectIn(metadata)["_nats.ver"];
-  return typeof version === "string" && version !== JETSTREAM_NATS_VERSION ? version : "";
 }
 
 /** A consumer that an origin of unknown retention has lost is created at its beginning. */

@@ -20,6 +20,15 @@ export interface OriginHistory {
   readonly begin: Sequence;
 }
 
+/** A message of the origin. */
+export interface HeldMessage {
+  readonly sequence: Sequence;
+  readonly time: Nanos;
+  readonly subject: string;
+  /** The CRC-32 of its data. */
+  readonly checksum: number;
+}
+
 export interface OriginFacts {
   readonly created: Nanos;
   readonly isMirror: boolean;

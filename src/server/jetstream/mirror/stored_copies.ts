@@ -1,4 +1,5 @@
 /** Finds the messages that a mirror or source has stored for origin sequences. */
+import { crc32 } from "node:zlib";
 import type { Clock } from "../../../ports/clock.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
@@ -9,7 +10,7 @@ import { readOriginTime } from "../../../protocol/messages/origin_time.ts";
 import type { Offset, Sequence } from "../../../protocol/units.ts";
 import { copiesRange, microsFromNanos, type StreamChannel } from "../../../streaming/mod.ts";
 import { copyOf, type MessageStores, useStored } from "../read/stored_copy.ts";
-import { checksumOf, type StoredCopies, type StoredCopy } from "./copy_evidence.ts";
+import type { CopyFingerprint, StoredCopies } from "./copy_evidence.ts";
 import { originSequences } from "./source_positions.ts";
 
 /** A source's messages have no index, so the stream is searched backwards from its last one, within these limits. */
@@ -43,7 +44,7 @@ async function read(
   origin: StreamSource,
   wanted: readonly Sequence[],
 ): Promise<StoredCopies> {
-  const found = new Map<Sequence, StoredCopy>();
+  const found = new Map<Sequence, CopyFingerprint>();
   const pauses = new Pauses(deps.clock);
   for (const sequence of wanted) {
     const copy = await useStored(deps, channel, sequence, sequence, (_sequence, buffer, start, end) => {
@@ -66,7 +67,7 @@ async function search(
   const oldest = () => recorder.channels.get(channel.name)?.messages.first ?? Infinity;
   const first = () => Math.max(after + 1, last - MESSAGES_MAX, oldest());
   const [found, isWanted, originSequenceIn] = [
-    new Map<Sequence, StoredCopy>(),
+    new Map<Sequence, CopyFingerprint>(),
     new Set(wanted),
     originSequences(origin),
   ];
@@ -95,7 +96,7 @@ function describe(
   buffer: Uint8Array,
   start: Offset,
   end: Offset,
-): StoredCopy {
+): CopyFingerprint {
   parts.find(buffer, start, end);
   const time = readOriginTime(buffer, parts.subjectEnd, end);
   // A counter stores sums, and the user's consumer may deliver only headers.
@@ -105,7 +106,7 @@ function describe(
   const subject = decodeText(buffer, parts.subjectStart, parts.subjectEnd);
   return {
     time,
-    checksum: isChanged ? undefined : checksumOf(buffer.subarray(parts.dataStart, parts.dataEnd)),
+    checksum: isChanged ? undefined : crc32(buffer.subarray(parts.dataStart, parts.dataEnd)),
     // A reply in JSON may not have the exact bytes of any other subject.
     subject: isRenamed || !/^[!-~]+$/.test(subject) ? undefined : subject,
   };
