@@ -18,8 +18,17 @@ export interface Release {
  * - `streams`: `js-killed` and `streams.json`. `clustered streams`: `js-n0` to `js-n2`.
  * - `accounts`: `more-killed`, `more-n0` to `more-n2` and `features.json`.
  * - `mqtt`: `mqtt-killed`, `mqtt-encrypted`, `mqtt-n0` to `mqtt-n2` and `mqtt.backup`.
+ * - `copies`: `copies-killed`, `copies-clock` and `copies-n0` to `copies-n2`.
  */
-export type SamplePart = "channels" | "log folders" | "backup" | "streams" | "clustered streams" | "accounts" | "mqtt";
+export type SamplePart =
+  | "channels"
+  | "log folders"
+  | "backup"
+  | "streams"
+  | "clustered streams"
+  | "accounts"
+  | "mqtt"
+  | "copies";
 
 export const RELEASES: readonly Release[] = [
   { commit: "240e0ae", operationsVersion: 0, sample: ["channels", "log folders"] },
@@ -33,6 +42,12 @@ export const RELEASES: readonly Release[] = [
   { version: "1.4.0", commit: "6be9f022", operationsVersion: 3, sample: ["channels", "backup", "streams", "accounts"] },
   // This build reports 1.4.0.
   { version: "1.5.0", commit: "a88d6f84", operationsVersion: 4, sample: ["channels", "backup", "accounts", "mqtt"] },
+  {
+    version: "1.6.0",
+    commit: "705c2cd9",
+    operationsVersion: 5,
+    sample: ["channels", "backup", "accounts", "mqtt", "copies"],
+  },
 ];
 
 export function nameOf({ version, commit }: Release): string {

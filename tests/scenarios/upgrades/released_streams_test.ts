@@ -32,7 +32,7 @@ function launch(fixture: Scenario, prefix: string, names: readonly string[], mor
       `server_name: ${name}\nlisten: 127.0.0.1:${clients[i]}`,
       `jetstream { store_dir: ${prefix}-${name}${name === "encrypted" ? ', key: "shop-key"' : ""} }`,
       names.length > 1 ? `cluster { name: shop, listen: 127.0.0.1:${routes[i]}, routes: [${urls}] }` : "",
-      prefix === "mqtt" ? `mqtt { listen: 127.0.0.1:${mqtt[i]} }` : "",
+      prefix === "mqtt" || prefix === "copies" ? `mqtt { listen: 127.0.0.1:${mqtt[i]} }` : "",
       more,
     ];
     Deno.writeTextFileSync(`${fixture.folder}/${name}.conf`, text.join("\n"));
@@ -158,6 +158,36 @@ for (const release of releasesWith("mqtt")) {
       // 2, 4 and 6 wait for `slow`, and 3 has reached the `max_deliver` of `fast`.
       assert.equal((await (await jetstreamManager(nc, PATIENT)).streams.info("jobs")).state.messages, 4);
       await assertDelivers(nc, "jobs", "slow", [2, 4, 6]);
+    });
+  }
+}
+
+async function textsOf(nc: NatsConnection, stream: string): Promise<string[]> {
+  const { streams } = await jetstreamManager(nc, PATIENT);
+  const { first_seq: first, last_seq: last } = (await streams.info(stream)).state;
+  const found = await Promise.all(upTo(last).slice(first - 1).map((seq) => streams.getMessage(stream, { seq })));
+  return found.flatMap((message) => message?.string() ?? []);
+}
+
+const TEXTS = upTo(9).map((n) => `shop ${n}`);
+
+for (const release of releasesWith("copies")) {
+  // In `clock`, the clock stepped by twenty years after four readings, whose `max_age` of fifteen years ends in 2041.
+  for (const names of [["killed"], ["clock"], CLUSTER]) {
+    scenario(`copies, commands and clock steps of ${nameOf(release)} open: ${names}`, async (fixture) => {
+      unpackSample(release, fixture.folder, ...names.map((name) => `copies-${name}`));
+      const { url, mqttUrl } = launch(fixture, "copies", names);
+      const nc = await open(fixture, url);
+      await jetstream(nc, PATIENT).publish("jobs.a", "shop 9");
+      await eventually(async () => (await textsOf(nc, "mirror")).length >= 9 || undefined, "the ninth copy");
+      const properties = { sessionExpiryInterval: 0xffffffff };
+      const options = { clientId: "pump", protocolVersion: 5, clean: false, properties } as const;
+      const pump = await eventually(() => connectDevice(fixture, mqttUrl, options).catch(() => undefined), "MQTT");
+      assert.deepEqual(await pump.take(8), TEXTS.slice(0, 8).map((text) => `commands/pump ${text}`));
+      assert.deepEqual(
+        await Promise.all(["jobs", "archive", "mirror", "readings"].map((stream) => textsOf(nc, stream))),
+        [TEXTS.slice(3), TEXTS, TEXTS, TEXTS.slice(0, 8)],
+      );
     });
   }
 }
