@@ -1,6 +1,7 @@
 /**
- * The indexed streams of the backups in progress, as they were when each backup began. Only this leader knows them. Without
- * its snapshot a backup reads the messages that are left.
+ * The indexed streams of the backups in progress, as they were when each backup began. A stream stays pinned until its
+ * backup reports it as copied, so streams may be read in any order. Only this leader knows the snapshots. Without its
+ * snapshot a backup reads the messages that are left.
  */
 import type { Cancel } from "../../ports/clock.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -36,19 +37,14 @@ export class BackupSnapshots {
     return id;
   }
 
-  /** Returns the stream as it was. A backup reads its streams one by one, so this releases the one that it read before. */
-  use(id: string, channel: Channel): PinnedStream | undefined {
+  /** Returns the stream as it was, and releases the streams in the channels `copied`. */
+  use(id: string, channel: Channel, copied: readonly string[]): PinnedStream | undefined {
     const snapshot = this.#snapshots.get(id);
     if (snapshot === undefined) return undefined;
     this.#keep(id, snapshot);
+    for (const name of copied) snapshot.streams.get(name)?.pin.release();
     const pinned = snapshot.streams.get(channel.name);
-    if (pinned?.channel !== channel) return undefined;
-    for (const [name, earlier] of snapshot.streams) {
-      if (earlier === pinned) break;
-      earlier.pin.release();
-      snapshot.streams.delete(name);
-    }
-    return pinned;
+    return pinned?.channel === channel ? pinned : undefined;
   }
 
   release(id: string): void {

@@ -41,7 +41,9 @@ export function backupCommands(deps: BackupDependencies, snapshots: BackupSnapsh
     "backup.read": (request) => {
       const channel = findChannel(deps, request);
       if ("kind" in channel) return Promise.resolve(channel);
-      const pinned = request.has("snapshot") ? snapshots.use(request.text("snapshot"), channel) : undefined;
+      const pinned = request.has("snapshot")
+        ? snapshots.use(request.text("snapshot"), channel, request.texts("copied"))
+        : undefined;
       return request.flag("sparse") ? readSparse(deps, request, channel, pinned) : read(deps, request);
     },
     "backup.ids": async (request) => {
@@ -86,7 +88,8 @@ async function describe(deps: BackupDependencies, snapshots: BackupSnapshots, re
       { ...channelCopy(deps, channel), ...(channel.stream && { state: streamState(channel, now, wall) }) },
       ...subscriptionCopies(channel),
     ]);
-    const indexed = channels.filter(isIndexed);
+    // An empty stream is never read.
+    const indexed = channels.filter((channel) => isIndexed(channel) && channel.stream?.contents.size !== 0);
     const unread = [...chosen()].filter(isUnread).map(({ name }) => ({ kind: "unread", name }));
     return { items: [...items, ...unread], snapshot: indexed.length === 0 ? undefined : snapshots.take(indexed) };
   });

@@ -103,6 +103,26 @@ scenario("a repeated attempt copies short channels first", async (fixture) => {
   assert.deepEqual([first, second].map((text) => /ballast|latest/.exec(text)?.[0]), ["ballast", "latest"]);
 });
 
+scenario(
+  "a repeated attempt has the replaced values of a stream that it copies later than the first",
+  async (fixture) => {
+    const { url } = await fixture.server(["-js", "-sd", "a"]);
+    await ApiClient.use(url, async (client) => {
+      await client.create("keys", { subjects: ["keys.*"], max_msgs_per_subject: 1 });
+      for (const key of "abc") await client.request(`keys.${key}`, "0");
+      await addBallast(client);
+      await client.create("cache", { subjects: ["cache.*"] });
+      await client.request("cache.a", "stale");
+      const done = await backUp(fixture, url, async (attempt) => {
+        await client.api("STREAM.PURGE.cache");
+        await client.request("keys.a", String(attempt));
+      });
+      assert.deepEqual([done.code, done.attempts], [0, 2], done.errors);
+    });
+    assert.deepEqual(await restored(fixture, ["keys.a"]), ["1"]);
+  },
+);
+
 scenario("messages that expire or are overwritten during a backup need no second attempt", async (fixture) => {
   const { url } = await fixture.server(["-js", "-sd", "a"]);
   await ApiClient.use(url, async (client) => {

@@ -53,6 +53,8 @@ export class Copying {
   readonly #throttle: BackupThrottle | undefined;
   readonly #begun: Millis;
   #channels = 0;
+  /** The indexed streams that were copied since the last read. The next read tells the server to release them. */
+  readonly #copied: string[] = [];
   /** What the backup lacks because it was removed during the copy. Another attempt can have it. */
   readonly omissions: string[] = [];
   /** The number of messages that are missing although no operator or limit removed them. */
@@ -170,6 +172,7 @@ export class Copying {
       lost += response.lost;
       from = response.next;
     }
+    if (state?.messages !== 0) this.#copied.push(name);
     this.lost += lost;
     if (lost > 0) this.#call.report(`channel ${shown(name)}: ${lost} messages are lost: the server's log says why\n`);
     // What replaced such a message is newer than the backup, so the backup has neither of the two.
@@ -187,7 +190,7 @@ export class Copying {
     const { clock, admin } = this.#call;
     const asked = clock.now();
     const range = { channel, incarnation, last_seq, from, to: last_seq, snapshot: this.#attempt.snapshot };
-    const response = await admin.ask<T>("backup.read", { ...range, ...more });
+    const response = await admin.ask<T>("backup.read", { ...range, copied: this.#copied.splice(0), ...more });
     const pause = response.gone === true ? 0 : this.#throttle?.pauseAfter(response, asked, clock.now()) ?? 0;
     if (pause > 0) await sleep(clock, pause);
     return response;
