@@ -17,12 +17,12 @@ import {
   exit,
   inputPieces,
   interrupted,
+  pemChecks,
   print,
   printError,
   processArguments,
   readInput,
   readText,
-  refusalOfKeyPair,
   silenceDeprecations,
   sourceCommit,
   startOwnProgram,
@@ -30,7 +30,7 @@ import {
   writeBytes,
 } from "./src/system/mod.ts";
 
-const io = { read: readText, env: environment, refusalOfKeyPair, stores: STORES, sourceCommit };
+const io = { read: readText, env: environment, ...pemChecks, stores: STORES, sourceCommit };
 
 async function main(): Promise<number> {
   silenceDeprecations();

@@ -5,35 +5,41 @@ import type { Options } from "./options.ts";
 import type { NatsTlsOptions } from "./nats_options.ts";
 
 /** Returns the problem with the first unusable file. `read` behaves like `ConfigIo.read`. */
-export function checkFiles({ streaming }: Options, read: (path: string) => string): StartRefusal | undefined {
+export function checkFiles({ streaming }: Options, read: Read, checks: PemChecks = {}): StartRefusal | undefined {
   const { nkeySeedFile, tls } = streaming;
   const text = (path: string) => readText(path, { read });
-  const reason = checkSeed(nkeySeedFile, text) ?? checkAuthority(tls.clientCa, text) ??
-    checkPair(tls.clientCert, tls.clientKey, text);
+  const reason = checkSeed(nkeySeedFile, text) ?? checkAuthority(tls.clientCa, text, checks) ??
+    checkPair(tls.clientCert, tls.clientKey, text, checks);
   return reason === undefined ? undefined : { line: `STREAM: Failed to start: ${reason}` };
 }
 
 type Read = (path: string) => string;
+type PemChecks = Pick<ConfigIo, "refusalOfCertificates" | "refusalOfKeyPair">;
 
 function checkSeed(path: string, read: Read): string | undefined {
   if (path === "") return undefined;
   return reasonOf("nats: ", () => /\bSU[A-Z2-7]{56}\b/.test(read(path)) ? undefined : "nkeys: no nkey seed found");
 }
 
-function checkAuthority(path: string, read: Read): string | undefined {
+function checkAuthority(path: string, read: Read, checks: PemChecks): string | undefined {
   if (path === "") return undefined;
   return reasonOf("nats: error loading or parsing rootCA file: ", () => {
-    return hasPem(read(path), "CERTIFICATE") ? undefined : `nats: failed to parse root certificate from "${path}"`;
+    const failure = `nats: failed to parse root certificate from "${path}"`;
+    if (!hasPem(read(path), "CERTIFICATE")) return failure;
+    const refusal = checks.refusalOfCertificates?.(read(path));
+    return refusal && `${failure}: ${refusal}`;
   });
 }
 
-function checkPair(certificate: string, key: string, read: Read): string | undefined {
+function checkPair(certificate: string, key: string, read: Read, checks: PemChecks): string | undefined {
   if (certificate === "") return undefined;
   const prefix = "nats: error loading client certificate: ";
   return reasonOf(prefix, () => {
     const missing = (what: string) => `${prefix}tls: failed to find any PEM data in ${what} input`;
     if (!hasPem(read(certificate), "CERTIFICATE")) return missing("certificate");
-    return hasPem(read(key), "PRIVATE KEY") ? undefined : missing("key");
+    if (!hasPem(read(key), "PRIVATE KEY")) return missing("key");
+    const refusal = checks.refusalOfKeyPair?.(read(certificate), read(key));
+    return refusal && prefix + refusal;
   });
 }
 
@@ -70,8 +76,10 @@ export function checkTlsFiles(tls: NatsTlsOptions, io: ConfigIo): string | undef
   }
   if (tls.caFile === "") return undefined;
   try {
-    if (!hasPem(readText(tls.caFile, io), "CERTIFICATE")) return "failed to parse root ca certificate";
-    return undefined;
+    const authorities = readText(tls.caFile, io);
+    if (!hasPem(authorities, "CERTIFICATE")) return "failed to parse root ca certificate";
+    const refusal = io.refusalOfCertificates?.(authorities);
+    return refusal && `failed to parse root ca certificate: "${tls.caFile}", ${refusal}`;
   } catch (cause) {
     return (cause as Error).message;
   }

@@ -13,7 +13,7 @@ import { hostOf, openServerLog, ProcessFiles } from "../process/mod.ts";
 import { messageOf, StartFailed } from "../protocol/errors.ts";
 import { type Registry, type RunningServer, serve, STORES } from "../compose/mod.ts";
 import { builtIns } from "../compose/built_ins.ts";
-import { environment, readText } from "../system/mod.ts";
+import { environment, pemChecks, readText } from "../system/mod.ts";
 import { argumentsOf } from "./flag_arguments.ts";
 import type { ServerFlags } from "./server_flags.ts";
 
@@ -135,7 +135,7 @@ function optionsOf(flags: ServerFlags, registry: Registry): { options: Options; 
   const stores = storeTypes(registry);
   // A program that was written for 1.5.0 or earlier may pass a registry without this kind.
   const config = (registry.list("config").includes("files") ? registry : builtIns()).get("config", "files");
-  const parsed = config.read(argumentsOf(flags), { read: readText, env: environment, stores });
+  const parsed = config.read(argumentsOf(flags), { read: readText, env: environment, ...pemChecks, stores });
   if (parsed.kind !== "run") {
     const refusal = parsed.kind === "exit" ? parsed.stderr || parsed.stdout : "";
     throw new StartFailed(withRemedy(refusal.trim(), defaultOptions()));
@@ -145,7 +145,7 @@ function optionsOf(flags: ServerFlags, registry: Registry): { options: Options; 
     const there = registry.list("store").join(", ");
     throw new StartFailed(`unsupported store type: ${options.streaming.store}; there are ${there}`);
   }
-  const refusal = checkStart(options, stores) ?? checkFiles(options, readText);
+  const refusal = checkStart(options, stores) ?? checkFiles(options, readText, pemChecks);
   if (refusal !== undefined) throw new StartFailed(withRemedy(reasonOf(refusal), options));
   return { options, warnings: [...parsed.warnings, ...stderr.split("\n").filter((line) => line !== "")] };
 }

@@ -3,6 +3,7 @@
  * A connection has at most one read and one write in flight.
  */
 
+import type { NameAttribute } from "../protocol/accounts/name_attributes.ts";
 import type { Millis, Nanos } from "../protocol/units.ts";
 
 /** A connection could not be made, or broke. `code` is the operating system's (`ECONNREFUSED` ...) where there is one. */
@@ -27,6 +28,8 @@ export interface PeerCertificate {
   readonly subject: string;
   /** The subject with only the common attributes, without `DC` for example; absent if that is the whole subject. */
   readonly shortSubject?: string;
+  /** The relative names of the subject, in the certificate's order. Absent: only the texts above are compared. */
+  readonly subjectParts?: readonly (readonly NameAttribute[])[];
   readonly dnsNames: readonly string[];
   readonly emails: readonly string[];
   readonly uris: readonly string[];
@@ -71,6 +74,8 @@ export interface TlsOptions {
   readonly trustedKeys?: readonly string[];
   /** Server: the bytes that are sent inside TLS before a client is disconnected because of its certificate. */
   readonly refusal?: Uint8Array;
+  /** Server: the caller refuses older versions, so the handshake must not choose one. */
+  readonly needsTls13?: boolean;
   /** Server: how long a handshake may take, milliseconds. */
   readonly timeout?: number;
 }
@@ -83,7 +88,7 @@ export interface TlsIdentity {
   readonly keyDigest: string;
 }
 
-/** Returns why a server is refused. `certificate` is the result of `getPeerCertificate(true)` in `node:tls`. */
+/** Returns why a server is refused. `certificate` is a socket of `node:tls`, or its `getPeerCertificate(true)`. */
 export type ServerCheck = (host: string, certificate: object) => Error | undefined;
 
 /** Sets the bytes that a connection is about to hold; 0 for none. If it returns a promise, the input waits for that. */
@@ -189,6 +194,8 @@ export interface Network {
   authorities?(): string | undefined;
   /** Parses the certificates in a PEM text. */
   certificates(pem: string): readonly CertificateFacts[];
+  /** Returns why these PEM texts cannot be used whole, if so. Absent: they are not checked. */
+  refusalOfPem?(texts: Pick<TlsOptions, "authorities" | "certificate" | "key">): string | undefined;
   /** Rejects with NetworkFailed, e.g. `EADDRINUSE`. */
   listen(options: ListenOptions): Promise<Listener>;
   /**

@@ -11,7 +11,7 @@ import {
 } from "../compose/mod.ts";
 import { checkFiles, checkStart, type Options, type RunRequest } from "../config/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
-import { isCurrentRuntime, needsCurrentRuntime, refusalForHttps, systemFiles } from "../system/mod.ts";
+import { isCurrentRuntime, needsCurrentRuntime, pemChecks, refusalForHttps, systemFiles } from "../system/mod.ts";
 import { systemWith } from "./host.ts";
 import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
@@ -78,7 +78,7 @@ function unreadableCredentials({ nats }: Options, read: (path: string) => string
 }
 
 async function refusalsOf(options: Options, read: (path: string) => string): Promise<string[]> {
-  const refusal = checkStart(options, STORES) ?? checkFiles(options, read);
+  const refusal = checkStart(options, STORES) ?? checkFiles(options, read, pemChecks);
   if (refusal !== undefined) {
     const reason = refusal.line.replace(/^STREAM: Failed to start: /, "");
     return refusal.hint === undefined ? [reason] : [reason, refusal.hint];

@@ -31,6 +31,7 @@ import {
   nameProcess,
   onSignals,
   onUncaught,
+  pemChecks,
   platformProtections,
   printError,
   promoteStartupObjects,
@@ -61,7 +62,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   if (log === undefined) return ExitCode.failed;
   onUncaught((error) => log.streaming.fatal(`This is a bug, please report it: ${error}`));
   for (const warning of warnings) log.streaming.warn(warning);
-  const refusal = checkStart(options, STORES) ?? checkFiles(options, readText);
+  const refusal = checkStart(options, STORES) ?? checkFiles(options, readText, pemChecks);
   if (refusal !== undefined) return await refuse(refusal, options, log);
   warnOfFewFiles(raiseFileLimit(), log.streaming);
   for (const line of missingProtections(options, platformProtections())) log.streaming.warn(line);

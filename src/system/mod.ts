@@ -5,7 +5,7 @@
  *
  * `network/http.ts` and `log/syslog.ts` are imported directly, because few servers need them.
  */
-export { refusalForHttps, refusalOfKeyPair } from "./tls/certificates.ts";
+export { pemChecks, refusalForHttps, refusalOfKeyPair } from "./tls/certificates.ts";
 export { systemClock } from "./clock.ts";
 export { systemRandom } from "./random.ts";
 export { systemPasswordHasher } from "./bcrypt_thread.ts";

@@ -16,6 +16,7 @@ import {
   prepareTables,
   recoverNode,
 } from "../../store/sql/mod.ts";
+import { given } from "../wiring/given.ts";
 import type { TlsFiles } from "../wiring/sql/database_errors.ts";
 import { connectMysql } from "../wiring/sql/mysql.ts";
 import { connectPostgres } from "../wiring/sql/postgres.ts";
@@ -80,11 +81,14 @@ async function tlsFiles({ tls }: DatabaseSource, files: Files, network: Network)
   if (tls === undefined) return undefined;
   const read = (path: string | undefined) => path === undefined ? undefined : readTextFile(files, path, "database TLS");
   const trusted = tls.verify === "nothing" ? undefined : network.authorities?.();
-  const [ca = trusted, cert, key] = [read(tls.authorities), read(tls.certificate), read(tls.key)];
+  const texts = given({ authorities: read(tls.authorities), certificate: read(tls.certificate), key: read(tls.key) });
+  const refusal = network.refusalOfPem?.(texts);
+  if (refusal !== undefined) throw new StartFailed(`database TLS: ${refusal}`);
+  const { authorities: ca = trusted, certificate: cert, key } = texts;
   const check = tls.verify === "nothing" ? undefined : await network.serverCheck?.(ca, tls.verify === "host");
   return {
-    ...(check === undefined ? {} : { checkServerIdentity: check }),
-    ...(ca === undefined ? {} : { ca }),
+    // The check replaces the runtime's. With a list of its own, even an empty one, the runtime resumes no session.
+    ...(check !== undefined ? { check, ca: [] } : ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
   };

@@ -19,6 +19,8 @@ export interface ConfigIo {
   env(name: string): string | undefined;
   /** Returns why a PEM certificate and key are unusable for TLS, or `undefined`. Absent: the pair is not checked. */
   refusalOfKeyPair?(certificate: string, key: string): string | undefined;
+  /** Returns why not all certificates of a PEM text are usable, or `undefined`. Absent: they are not checked. */
+  refusalOfCertificates?(pem: string): string | undefined;
   /** No server is started with the options, so files that only a start needs are not checked. */
   readonly startsNothing?: true;
   /** Whether a key is omitted if its variable is not set. Absent: no key is. */

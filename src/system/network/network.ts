@@ -14,7 +14,7 @@ import {
 import type { Millis } from "../../protocol/units.ts";
 import { machineAuthorities } from "../tls/authorities.ts";
 import { listenEverywhere } from "./any_address.ts";
-import { certificatesIn } from "../tls/certificates.ts";
+import { certificatesIn, nativeAuthorities, refusalOfPem } from "../tls/certificates.ts";
 import { selfSignedIdentity } from "../tls/self_signed.ts";
 import { isFailureOfOnePeer, networkFailure, withTimeLimit } from "./network_failures.ts";
 import { isCurrentRuntime, needsCurrentRuntime } from "../runtime_version.ts";
@@ -31,6 +31,7 @@ export function systemNetwork(): Network {
     addresses,
     authorities: machineAuthorities,
     certificates: certificatesIn,
+    refusalOfPem,
     listen,
     resolve,
     dial,
@@ -78,7 +79,7 @@ async function download(
   { authorities, certificate: cert, key }: Pick<TlsOptions, "authorities" | "certificate" | "key"> = {},
 ): Promise<{ status: number; text: string }> {
   const client = Deno.createHttpClient({
-    ...(authorities === undefined ? {} : { caCerts: [authorities] }),
+    ...(authorities === undefined ? {} : { caCerts: nativeAuthorities(authorities, URL.parse(url)?.hostname ?? "") }),
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
   });
   try {

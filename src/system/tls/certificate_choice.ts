@@ -1,7 +1,10 @@
 /** Chooses among several certificates by the host name in the client's first handshake message. */
-import { X509Certificate } from "node:crypto";
-import type { Address, Connection, TlsOptions } from "../../ports/network.ts";
+import type { Connection, TlsOptions } from "../../ports/network.ts";
 import { networkFailure, withTimeLimit } from "../network/network_failures.ts";
+import { parsedCertificates } from "./certificates.ts";
+import { ReplayedConnection } from "./replayed_connection.ts";
+import type { Certificate } from "./x509/certificate.ts";
+import { isValidFor } from "./x509/names.ts";
 
 const RECORD_HEADER = 5;
 const MAX_RECORD = RECORD_HEADER + 16_384;
@@ -23,13 +26,19 @@ export async function chooseCertificate(
     const hello = await withTimeLimit(firstRecord(raw), options.timeout, action);
     const name = requestedName(hello);
     const isValid = ({ certificate = "" }: Pick<TlsOptions, "certificate">) =>
-      new X509Certificate(certificate).checkHost(name) !== undefined;
+      parsedCertificates(certificate).slice(0, 1).some((own) => isValidFor(own, name) || isOnlyNamed(own, name));
     const chosen = name === "" || isValid(options) ? undefined : options.otherCertificates?.find(isValid);
     return [new ReplayedConnection(raw, hello), { ...options, ...chosen }];
   } catch (cause) {
     void raw.close();
     throw networkFailure(action, cause);
   }
+}
+
+/** Some clients accept the common name of a certificate that has no DNS name. */
+function isOnlyNamed({ names, subjectParts }: Certificate, host: string): boolean {
+  const commonNames = subjectParts.flat().filter(({ type }) => type === "CN").map(({ value }) => value.toLowerCase());
+  return names.dnsNames.length === 0 && [host, host.replace(/^[^.]+/, "*")].some((name) => commonNames.includes(name));
 }
 
 /** Reads until a handshake record is complete, or cannot become complete. */
@@ -58,34 +67,4 @@ export function requestedName(hello: Uint8Array): string {
     return /^[\w.-]+$/.test(name) ? name.toLowerCase() : "";
   }
   return "";
-}
-
-class ReplayedConnection implements Connection {
-  readonly local: Address;
-  readonly remote: Address;
-  readonly #raw: Connection;
-  #unread: Uint8Array;
-
-  constructor(raw: Connection, unread: Uint8Array) {
-    this.local = raw.local;
-    this.remote = raw.remote;
-    this.#raw = raw;
-    this.#unread = unread;
-  }
-
-  read(into: Uint8Array): Promise<number> {
-    if (this.#unread.length === 0) return this.#raw.read(into);
-    const part = this.#unread.subarray(0, into.length);
-    into.set(part);
-    this.#unread = this.#unread.subarray(part.length);
-    return Promise.resolve(part.length);
-  }
-
-  write(bytes: Uint8Array): Promise<void> {
-    return this.#raw.write(bytes);
-  }
-
-  close(): void | Promise<void> {
-    return this.#raw.close();
-  }
 }

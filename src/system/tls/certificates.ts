@@ -1,64 +1,74 @@
-/** Parses certificates, and checks whether the runtime can serve TLS with them. */
-import { subjectAttributes } from "./certificate_subject.ts";
-import type { Buffer } from "node:buffer";
-import type { KeyObject, X509Certificate } from "node:crypto";
-import type { CertificateFacts, PeerCertificate } from "../../ports/network.ts";
+/** Describes certificates, and checks whether the runtime can serve TLS with them. */
+import type { CertificateFacts, PeerCertificate, TlsOptions } from "../../ports/network.ts";
 import { nanosFromMillis } from "../../protocol/units.ts";
-import { attributesOnLines, distinguishedName, type SubjectAttribute, subjectNames } from "./certificate_names.ts";
-import { certificateParts, childrenOf } from "./der.ts";
 import { nodeCrypto } from "../node_modules.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
+import { keepingRecent } from "./recent.ts";
+import type { Certificate } from "./x509/certificate.ts";
+import { distinguishedName, isValidFor } from "./x509/names.ts";
+import { pemOf, readPem } from "./x509/pem.ts";
 
 const LOOPBACK = "127.0.0.1";
 /** Shorter RSA keys are refused by the runtime's TLS, on both sides. */
 export const SHORTEST_RSA_KEY = 2_048;
-export const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const COMMON_ATTRIBUTES = ["C", "ST", "L", "O", "OU", "CN", "emailAddress"];
+
+/** Returns the readable certificates of a PEM text. A system has about 150 authorities, which take 20 ms to parse. */
+export const parsedCertificates: (pem: string) => readonly Certificate[] = keepingRecent(
+  32,
+  (pem) => readPem(pem).certificates,
+);
 
 /** Returns the names in a certificate. */
-export function peerOf(certificate: X509Certificate): PeerCertificate {
-  const shortSubject = distinguishedName(attributesOf(certificate));
-  // Older runtimes do not give a certificate's bytes.
-  const subject = isCurrentRuntime ? distinguishedName(subjectAttributes(certificate.raw)) : shortSubject;
+export function peerOf({ subjectParts, names: { dnsNames, emails, uris }, publicKey }: Certificate): PeerCertificate {
+  const attributes = subjectParts.flat();
+  const subject = distinguishedName(attributes);
+  const shortSubject = distinguishedName(
+    COMMON_ATTRIBUTES.flatMap((common) => attributes.filter(({ type }) => type === common)),
+  );
   return {
     subject,
     ...shortSubject === subject ? {} : { shortSubject },
-    ...subjectNames(certificate.subjectAltName ?? ""),
-    keyDigest: nodeCrypto().createHash("sha256").update(publicKeyBytes(certificate.publicKey)).digest("hex"),
+    ...{ subjectParts, dnsNames, emails, uris },
+    keyDigest: nodeCrypto().createHash("sha256").update(publicKey).digest("hex"),
   };
-}
-
-/**
- * Older runtimes give the subject only as lines, where a value with a line break looks like two attributes, and no
- * alternative names. There the result is used for messages only, because such a runtime cannot verify clients.
- */
-function attributesOf(certificate: X509Certificate): Iterable<SubjectAttribute> {
-  if (!isCurrentRuntime) return attributesOnLines(certificate.subject);
-  return Object.entries(certificate.toLegacyObject().subject as unknown as Record<string, string | string[]>);
-}
-
-function publicKeyBytes(key: KeyObject): Buffer {
-  return key.export({ type: "spki", format: "der" });
 }
 
 /** Returns the certificates in a PEM text, skipping unreadable ones. */
 export function certificatesIn(pem: string): readonly CertificateFacts[] {
-  const facts: CertificateFacts[] = [];
-  for (const [part] of pem.matchAll(PEM_CERTIFICATE)) {
-    const certificate = attempt(() => new (nodeCrypto().X509Certificate)(part));
-    if (certificate === undefined) continue;
-    facts.push({
-      ...peerOf(certificate),
-      validFrom: nanosFromMillis(Date.parse(certificate.validFrom)),
-      validUntil: nanosFromMillis(Date.parse(certificate.validTo)),
-    });
-  }
-  return facts;
+  return readPem(pem).certificates.map((certificate) => ({
+    ...peerOf(certificate),
+    validFrom: nanosFromMillis(certificate.validFrom),
+    validUntil: nanosFromMillis(certificate.validUntil),
+  }));
 }
 
-/** Returns the X.509 version: 3, or 1 for a certificate without extensions from an old tool. */
-export function versionOf(raw: Uint8Array): number {
-  const [number] = childrenOf(certificateParts(raw).version);
-  return (number?.content[0] ?? 0) + 1;
+/** The checks of PEM files that the configuration applies. */
+export const pemChecks = { refusalOfCertificates, refusalOfKeyPair };
+
+export function refusalOfPem({ authorities, certificate, key }: TlsOptions): string | undefined {
+  const refusal = authorities === undefined ? undefined : refusalOfCertificates(authorities);
+  if (refusal !== undefined) return `CA file, ${refusal}`;
+  return certificate === undefined || key === undefined ? undefined : refusalOfKeyPair(certificate, key);
+}
+
+/** Returns why not all certificates of a PEM text can be used, if so. */
+function refusalOfCertificates(pem: string): string | undefined {
+  const { certificates, fault } = readPem(pem);
+  return fault ?? (certificates.length === 0 ? "it holds no certificate in PEM format" : undefined);
+}
+
+/**
+ * Returns the authorities for the runtime's native TLS, which lets each of them sign whatever its flags and dates. A
+ * certificate that is no authority remains only if it is for `host`, since its holder may be that server anyway.
+ */
+export function nativeAuthorities(authorities: string, host: string): string[] {
+  const now = Date.now();
+  return parsedCertificates(authorities).filter((certificate) => {
+    const { validFrom, validUntil, version, isAuthority, signsCertificates } = certificate;
+    const maySign = (version < 3 || isAuthority === true) && signsCertificates !== false;
+    return validFrom <= now && now <= validUntil && (maySign || isValidFor(certificate, host));
+  }).map(pemOf);
 }
 
 export const VERSION_1_FOR_HTTPS = "the certificate is of X.509 version 1, and HTTPS needs version 3";
@@ -66,13 +76,14 @@ export const VERSION_1_FOR_HTTPS = "the certificate is of X.509 version 1, and H
 /** Returns why the runtime's web server would refuse a PEM certificate that the other ports can use. */
 export function refusalForHttps(certificate: string): string | undefined {
   // An older runtime refuses such a certificate on every port.
-  if (!isCurrentRuntime) return undefined;
-  const shown = attempt(() => new (nodeCrypto().X509Certificate)(certificate));
-  return shown !== undefined && versionOf(shown.raw) === 1 ? VERSION_1_FOR_HTTPS : undefined;
+  return isCurrentRuntime && readPem(certificate).certificates[0]?.version === 1 ? VERSION_1_FOR_HTTPS : undefined;
 }
 
 /** Returns why a PEM certificate and key cannot be used for TLS, with Go's text where it has one. */
 export function refusalOfKeyPair(certificate: string, key: string): string | undefined {
+  const { certificates: [shown], fault } = readPem(certificate);
+  if (fault !== undefined) return `certificate file, ${fault}`;
+  if (shown === undefined) return "tls: failed to find any PEM data in certificate input";
   let refusal: string;
   try {
     Deno.listenTls({ hostname: LOOPBACK, port: 0, cert: certificate, key }).close();
@@ -84,19 +95,19 @@ export function refusalOfKeyPair(certificate: string, key: string): string | und
     }
     refusal = (error as Error).message;
   }
-  const shown = attempt(() => new (nodeCrypto().X509Certificate)(certificate));
-  if (shown === undefined) return "x509: malformed certificate";
+  if (/BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4, *ENCRYPTED/.test(key)) {
+    return 'the private key is encrypted with a passphrase: decrypt it with "openssl pkey -in <file> -out <new file>"';
+  }
   const kept = attempt(() => nodeCrypto().createPrivateKey(key));
   if (kept === undefined) return "tls: failed to parse private key";
-  if (!publicKeyBytes(shown.publicKey).equals(publicKeyBytes(nodeCrypto().createPublicKey(kept)))) {
-    return "tls: private key does not match public key";
-  }
+  const publicKey = attempt(() => nodeCrypto().createPublicKey(kept).export({ type: "spki", format: "der" }));
+  if (publicKey?.equals(shown.publicKey) === false) return "tls: private key does not match public key";
   const { modulusLength = Infinity } = kept.asymmetricKeyDetails ?? {};
   if (modulusLength < SHORTEST_RSA_KEY) {
     return `the RSA key has ${modulusLength} bits, and this server needs ${SHORTEST_RSA_KEY}: make a new one`;
   }
   // `node:tls` can serve such a certificate.
-  return isCurrentRuntime && versionOf(shown.raw) === 1 ? undefined : refusal;
+  return isCurrentRuntime && shown.version === 1 ? undefined : refusal;
 }
 
 function attempt<T>(make: () => T): T | undefined {

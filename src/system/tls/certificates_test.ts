@@ -4,6 +4,7 @@ import {
   authority,
   certificatePath,
   clientIdentity,
+  expiredAuthority,
   expiredIdentity,
   type Identity,
   oddAuthority,
@@ -11,7 +12,7 @@ import {
   shortIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
-import { certificatesIn, refusalOfKeyPair } from "./certificates.ts";
+import { certificatesIn, nativeAuthorities, pemChecks, refusalOfKeyPair } from "./certificates.ts";
 
 const fault = ({ certificate, key }: Identity) => refusalOfKeyPair(certificate, key);
 
@@ -27,9 +28,16 @@ Deno.test("each reason why a key pair is unusable has its own text", () => {
   assert.equal(fault({ ...version1Identity, key }), "tls: private key does not match public key");
   assert.match(fault(shortIdentity)!, /^the RSA key has 1024 bits, and this server needs 2048/);
   const junk = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-  assert.equal(fault({ certificate: junk, key }), "x509: malformed certificate");
+  assert.match(fault({ certificate: junk, key })!, /^certificate file, line 1: x509: malformed certificate/);
   const locked = key.replaceAll("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
-  assert.equal(fault({ certificate, key: locked }), "tls: failed to parse private key");
+  const lockedTheOldWay = key.replace("KEY-----\n", "KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n");
+  for (const key of [locked, lockedTheOldWay]) {
+    assert.match(fault({ certificate, key })!, /encrypted with a passphrase/);
+  }
+  assert.equal(
+    fault({ certificate, key: junk.replaceAll("CERTIFICATE", "PRIVATE KEY") }),
+    "tls: failed to parse private key",
+  );
 });
 
 Deno.test("all certificates of a file are read, with names and dates", () => {
@@ -43,4 +51,42 @@ Deno.test("all certificates of a file are read, with names and dates", () => {
   const day = (time: bigint) => new Date(Number(time / 1_000_000n)).toISOString();
   assert.deepEqual([validFrom, validUntil].map(day), ["2020-01-01T00:00:00.000Z", "2021-01-01T00:00:00.000Z"]);
   assert.deepEqual(certificatesIn(`nothing ${authority.slice(0, 60)}`), []);
+});
+
+Deno.test("a PEM file is used whole, or refused with the line and the cause", () => {
+  const next = authority.split("\n").length;
+  const block = (label: string, body = "AAAA") => `-----BEGIN ${label}-----\n${body}\n-----END ${label}-----\n`;
+  const unusable = [
+    [oddAuthority.slice(0, 200), /has no END line/],
+    [oddAuthority.slice(0, 200) + "\n" + oddAuthority, /has no END line/],
+    [oddAuthority.replace(/\n.{64}\n/, "\n"), /malformed certificate/],
+    [oddAuthority.replace("MII", "M*I"), /not valid Base64/],
+    [`  ${oddAuthority}`, /on a line of its own/],
+    [oddAuthority.replace("-----BEGIN", "----BEGIN"), /on a line of its own/],
+    ["-----END CERTIFICATE-----\n", /has no BEGIN line/],
+    [block("X509 CRL"), /revocation lists are not supported/],
+    [block("PKCS7"), /a PKCS7 block is not supported/],
+    [block("TRUSTED CERTIFICATE"), /trust settings/],
+  ] as const;
+  for (const [rest, cause] of unusable) {
+    const refusal = pemChecks.refusalOfCertificates(authority + rest) ?? "";
+    assert.match(refusal, cause);
+    assert.match(refusal, new RegExp(`^line ${next}: `));
+    assert.match(fault({ ...serverIdentity, certificate: serverIdentity.certificate + rest }) ?? "", cause);
+  }
+  assert.match(pemChecks.refusalOfCertificates(authority.trim() + oddAuthority) ?? "", /on a line of its own/);
+  assert.match(pemChecks.refusalOfCertificates(serverIdentity.key) ?? "", /no certificate/);
+  const usable = `# ours\n${authority}${serverIdentity.key}${block("EC PARAMETERS")}${oddAuthority}`;
+  for (const text of [usable, usable.replaceAll("\n", "\r\n"), usable.trim()]) {
+    assert.equal(pemChecks.refusalOfCertificates(text), undefined);
+    assert.equal(certificatesIn(text).length, 2);
+  }
+});
+
+Deno.test("the runtime's native TLS gets a certificate that is no authority only for the host that it names", () => {
+  const subjects = (host: string) =>
+    certificatesIn(nativeAuthorities(expiredAuthority + oddAuthority + serverIdentity.certificate, host).join(""))
+      .map(({ subject }) => subject);
+  assert.deepEqual(subjects("localhost"), ["CN=odd authority", "CN=server,OU=test"]);
+  assert.deepEqual(subjects("elsewhere.test"), ["CN=odd authority"]);
 });

@@ -1,22 +1,55 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { X509Certificate } from "node:crypto";
-import { serverIdentity, version1Identity } from "../../../tests/support/certificates.ts";
+import fc from "fast-check";
+import {
+  authority,
+  chainAuthority,
+  chainedIdentity,
+  serverIdentity,
+  version1Identity,
+} from "../../../tests/support/certificates.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
-import { peerOf } from "./certificates.ts";
-import { hasTrustedKey } from "./peer_checks.ts";
+import { parsedCertificates, peerOf } from "./certificates.ts";
+import { acceptedClient, acceptedServer } from "./peer_checks.ts";
+import { ownChain } from "./server_sockets.ts";
+import { pemOf } from "./x509/pem.ts";
 
-Deno.test("a trusted key counts only in a certificate for which the runtime checks the signature", {
-  ignore: !isCurrentRuntime,
-}, () => {
-  const trusts = (bytes: string | Uint8Array) => {
-    const certificate = new X509Certificate(bytes);
-    return hasTrustedKey(certificate, [peerOf(certificate).keyDigest]);
-  };
-  const { raw } = new X509Certificate(serverIdentity.certificate);
-  assert.equal(trusts(raw), true);
-  assert.equal(hasTrustedKey(new X509Certificate(raw), ["00"]), false);
-  assert.equal(trusts(version1Identity.certificate), false);
-  assert.equal(trusts(Buffer.from(raw).fill(3, 12, 13)), false, "version 4");
-  assert.equal(trusts(Buffer.concat([raw, Buffer.alloc(2)])), false, "trailing bytes");
+const ignore = !isCurrentRuntime;
+
+Deno.test("a trusted key counts only in a certificate for which the runtime checks the signature", { ignore }, () => {
+  const own = parsedCertificates(serverIdentity.certificate)[0]!;
+  const trusts = (raw: Uint8Array, { keyDigest } = peerOf(own)) =>
+    !("reason" in acceptedServer([raw], [], { authorities: "", trustedKeys: [keyDigest] }));
+  assert.equal(trusts(own.raw), true);
+  assert.equal(trusts(own.raw, { ...peerOf(own), keyDigest: "00" }), false);
+  const old = parsedCertificates(version1Identity.certificate)[0]!;
+  assert.equal(trusts(old.raw, peerOf(old)), false);
+  assert.equal(trusts(Buffer.from(own.raw).fill(3, 12, 13)), false, "version 4");
+  assert.equal(trusts(Buffer.concat([own.raw, Buffer.alloc(2)])), false, "trailing bytes");
+  const surplus = Buffer.concat([own.raw, Buffer.of(5, 0)]);
+  surplus.writeUint16BE(surplus.length - 4, 2);
+  assert.equal(trusts(surplus), false, "a further field, which only the runtime rejects");
+});
+
+Deno.test("no changed byte in a chain throws, or leaves it trusted", { ignore }, () => {
+  const chain = parsedCertificates(chainedIdentity.certificate).map(({ raw }) => raw);
+  const isTrusted = (presented: Uint8Array[]) =>
+    !("reason" in acceptedClient(presented, { authorities: chainAuthority }));
+  assert.equal(isTrusted(chain), true);
+  fc.assert(
+    fc.property(fc.nat(1), fc.nat(2_000), fc.integer({ min: 1, max: 255 }), (index, at, bits) => {
+      const changed = chain.map((raw) => raw.slice());
+      changed[index]![at % changed[index]!.length]! ^= bits;
+      assert.equal(isTrusted(changed), false);
+    }),
+    { seed: 1, numRuns: 1_000 },
+  );
+});
+
+Deno.test("a server presents its certificate file, and from the CA file only its own intermediates", { ignore }, () => {
+  const [own, intermediate] = parsedCertificates(chainedIdentity.certificate).map(pemOf) as [string, string];
+  const authorities = authority + chainAuthority + intermediate + serverIdentity.certificate;
+  assert.equal(ownChain(own, authorities), own + intermediate);
+  assert.equal(ownChain(own + intermediate, authorities), own + intermediate);
+  assert.equal(ownChain(own, authority + chainAuthority), own);
 });

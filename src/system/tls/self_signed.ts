@@ -1,10 +1,8 @@
 /** Makes a certificate for a new key. It names nobody: peers trust it by the key's digest. */
 import type { TlsIdentity } from "../../ports/network.ts";
 import { nodeCrypto } from "../node_modules.ts";
-import { shortElement } from "./der.ts";
+import { shortElement, Tag } from "./x509/der.ts";
 
-const Tag = { integer: 2, bits: 3, identifier: 6, text: 0x0c, utcTime: 0x17, time: 0x18, sequence: 0x30, set: 0x31 };
-const VERSION_TAG = 0xa0;
 const ED25519 = [0x2b, 0x65, 0x70];
 const COMMON_NAME = [0x55, 4, 3];
 
@@ -20,7 +18,7 @@ export function selfSignedIdentity(): TlsIdentity {
   // It is valid whatever the clocks say.
   const validity = sequence(text(Tag.utcTime, "700101000000Z"), text(Tag.time, "99991231235959Z"));
   const key = publicKey.export({ type: "spki", format: "der" });
-  const version3 = shortElement(VERSION_TAG, shortElement(Tag.integer, [2]));
+  const version3 = shortElement(Tag.version, shortElement(Tag.integer, [2]));
   const signed = sequence(version3, shortElement(Tag.integer, [1]), algorithm, name, validity, name, key);
   const der = sequence(signed, algorithm, shortElement(Tag.bits, [0], sign(null, signed, privateKey)));
   return {

@@ -1,22 +1,23 @@
 /**
- * TLS handshakes on any connection, and the checks of the peer's certificate. They use `node:tls`, because Deno's own
- * TLS can neither start as a server after plain bytes nor verify clients. Needs Deno 2.9.
+ * TLS handshakes on any connection. They use `node:tls`, because Deno's own TLS can neither start as a server after
+ * plain bytes nor ask for client certificates. Needs Deno 2.9.
  */
-import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
 import tls from "node:tls";
 import { type Connection, NetworkFailed, type TlsInfo, type TlsOptions } from "../../ports/network.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { networkFailure, withTimeLimit } from "../network/network_failures.ts";
-import { hasInvalidAuthority, verifiedChain } from "./certificate_chain.ts";
-import { peerOf, SHORTEST_RSA_KEY, versionOf } from "./certificates.ts";
-import { hasTrustedKey, isKeyProved, refusalOfServer } from "./peer_checks.ts";
-import { acceptHandshake } from "./server_pool.ts";
+import { peerOf, SHORTEST_RSA_KEY } from "./certificates.ts";
+import { acceptedClient, acceptedServer, presentedTo, provedCertificate, trustedPath } from "./peer_checks.ts";
+import { serverSocket } from "./server_sockets.ts";
+import { HandshakeAttempt } from "./stale_sessions.ts";
 import { TlsConnection } from "./tls_connection.ts";
-import { VerifiedClients } from "./verified_clients.ts";
+import type { Certificate } from "./x509/certificate.ts";
+import { canonicalAddress } from "./x509/names.ts";
+import type { Refusal, Role } from "./x509/paths.ts";
+import { pemOf } from "./x509/pem.ts";
 
 const ACTION = "TLS handshake error";
-const provedClients = new VerifiedClients();
 /** How long a handshake may take when the options do not say, in milliseconds. */
 export const usualTimeout = 2_000;
 
@@ -24,58 +25,60 @@ export const usualTimeout = 2_000;
  * How long a refused client has to read the refusal. Closing with unread input would reset the connection and lose it.
  */
 const LINGER_TIME: Millis = 100;
+/** The fatal alert `handshake_failure`, at which a client discards the session that it has offered. */
+const FAILURE_ALERT = Uint8Array.of(21, 3, 3, 0, 2, 2, 40);
 
 /** Starts TLS as the server. Rejects with NetworkFailed when the handshake fails; the connection is closed then. */
 export async function secureAsServer(connection: Connection, options: TlsOptions): Promise<Connection> {
-  const verify = options.verify === true;
-  const { secured, socket } = await secure(connection, options, (stream, ready, failed) => {
-    // Only a server object verifies client certificates. It must not reject by itself, because it would disconnect
-    // without a reason for the client or the log.
-    const settings = { ...certificates(options), requestCert: verify };
-    acceptHandshake(stream, settings, ready, (cause) => failed(verify ? explained(cause) : cause));
-  });
-  const fault = verify ? refusalOfClient(socket, options) : undefined;
-  if (fault === undefined) return secured;
-  await dismiss(secured, options.refusal);
-  throw new NetworkFailed("", `${ACTION}: ${fault}`);
+  if (options.verify === true) return await secureVerifying(connection, options, "TLSv1.3");
+  const { secured, socket } = await secure(connection, options, (stream) => serverSocket(stream, options, "TLSv1.3"));
+  secured.tls = sessionOf(socket);
+  return secured;
 }
 
-/** Returns why a client's certificate is refused, if it is. */
-function refusalOfClient(socket: tls.TLSSocket, { authorities = "", trustedKeys }: TlsOptions): string | undefined {
-  const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
-  if (raw === undefined) return "the client has shown no certificate";
-  const certificate = new X509Certificate(raw);
-  const named = `the client's certificate ${JSON.stringify(peerOf(certificate).subject)}`;
-  if (trustedKeys !== undefined) {
-    return hasTrustedKey(certificate, trustedKeys) ? undefined : `${named} has another key`;
-  }
-  // The runtime does not check that such a client has the private key, so it is refused even if its authority is
-  // trusted.
-  const version = versionOf(raw);
-  if (version !== 3) return `${named} is of X.509 version ${version}, and this server takes version 3 only`;
-  const reason = String(socket.authorizationError);
-  if (reason === "CERT_HAS_EXPIRED" || certificate.validToDate.getTime() < Date.now()) {
-    return `${named} has expired on ${certificate.validTo}`;
-  }
-  if (socket.authorized) {
-    if (hasInvalidAuthority(authorities) && verifiedChain(socket.getPeerCertificate(true), authorities) === undefined) {
-      return `the authority of ${named} has expired or is not yet valid`;
+/** A resumed session is checked like a new one, with the certificates of its first handshake. */
+async function secureVerifying(raw: Connection, options: TlsOptions, highest: tls.SecureVersion): Promise<Connection> {
+  const attempt = new HandshakeAttempt(raw);
+  const deadline = performance.now() + (options.timeout ?? usualTimeout);
+  let verdict: Certificate | Refusal | undefined;
+  const judge = (socket: tls.TLSSocket) => verdict ??= acceptedClient(presentedTo(socket), options);
+  try {
+    const { secured, socket } = await secure(attempt, options, (stream) => {
+      const socket = serverSocket(stream, options, highest);
+      attempt.isStale = () => socket.isSessionReused() && "reason" in judge(socket);
+      return socket;
+    });
+    attempt.isStale = undefined;
+    const own = judge(socket);
+    // The socket's listeners keep this scope alive.
+    verdict = undefined;
+    if (!("reason" in own)) return Object.assign(secured, { tls: infoOf(socket, own, "client", options) });
+    await dismiss(secured, options.refusal);
+    throw new NetworkFailed("", `${ACTION}: ${own.reason}`);
+  } catch (cause) {
+    if (!attempt.isAbandoned) {
+      // The client may not support the older version.
+      if (highest !== "TLSv1.3" && !attempt.isAnswered) await raw.write(FAILURE_ALERT).catch(() => {});
+      await raw.close();
+      throw explained(networkFailure(ACTION, cause));
     }
-    const { fingerprint256 } = certificate;
-    if (!socket.isSessionReused()) provedClients.add(authorities, fingerprint256);
-    else if (!provedClients.has(authorities, fingerprint256)) return `${named} was not proved to this port`;
-    return undefined;
   }
-  if (reason === "CERT_NOT_YET_VALID") return `${named} is not valid before ${certificate.validFrom}`;
-  if (reason === "INVALID_PURPOSE") return `${named} is not made for clients`;
-  return `no authority in the CA file vouches for ${named} (${reason})`;
+  // A session of TLS 1.3 cannot be resumed in TLS 1.2, which is the only way to make the runtime ignore it.
+  const rewound = highest === "TLSv1.3" && options.needsTls13 !== true ? attempt.rewound() : undefined;
+  if (rewound !== undefined) {
+    return await secureVerifying(rewound, { ...options, timeout: deadline - performance.now() }, "TLSv1.2");
+  }
+  await dismiss(raw, FAILURE_ALERT);
+  const reason = verdict !== undefined && "reason" in verdict ? verdict.reason : "";
+  throw new NetworkFailed("", `${ACTION}: an earlier session cannot be resumed: ${reason}`);
 }
 
-/** The runtime reports a failed client signature as an unknown authority. */
-function explained(cause: Error): Error {
-  if ((cause as { code?: unknown }).code !== "UNABLE_TO_VERIFY_LEAF_SIGNATURE") return cause;
-  const hint = `it has another key than its certificate, or an RSA key below ${SHORTEST_RSA_KEY} bits`;
-  return new NetworkFailed("", `${ACTION}: the client's signature is not taken: ${hint}`, { cause });
+/** The runtime reports a failed signature of the client as an unknown authority. */
+function explained(cause: NetworkFailed): NetworkFailed {
+  if (cause.code !== "UNABLE_TO_VERIFY_LEAF_SIGNATURE") return cause;
+  const hint = `it has another key than its certificate, an RSA key below ${SHORTEST_RSA_KEY} bits, ` +
+    "or an unsupported critical extension";
+  return new NetworkFailed("", `${ACTION}: the peer's signature is not taken: ${hint}`, { cause });
 }
 
 async function dismiss(connection: Connection, refusal: Uint8Array | undefined): Promise<void> {
@@ -88,97 +91,87 @@ async function dismiss(connection: Connection, refusal: Uint8Array | undefined):
     // The client has already disconnected.
   }
   clearTimeout(timer);
-  connection.close();
+  await connection.close();
 }
 
 /** Starts TLS as the client. Rejects with NetworkFailed when the handshake or the check of the server's certificate fails. */
 export async function secureAsClient(connection: Connection, options: TlsOptions): Promise<Connection> {
-  const name = options.serverName ?? connection.remote.host;
-  const { trustedKeys = [], verify = true } = options;
-  const refusalOfIdentity = (certificate: tls.PeerCertificate) => {
-    const problem = tls.checkServerIdentity(name, certificate);
-    if (options.otherName === undefined || problem === undefined) return problem;
-    return tls.checkServerIdentity(options.otherName, certificate) && problem;
-  };
-  const refusalOf = (certificate: tls.PeerCertificate) =>
-    refusalOfIdentity(certificate) ?? refusalOfServer(certificate, options.authorities);
-  const { secured } = await secure(connection, options, (stream, ready, failed) => {
-    const socket = tls.connect({
-      socket: stream,
-      ...certificates(options),
-      rejectUnauthorized: verify && trustedKeys.length === 0,
-      // An address cannot be announced, but the certificate is checked against it.
-      ...(isAddress(name) ? {} : { servername: name }),
-      checkServerIdentity: (_host, certificate) => verify ? refusalOf(certificate) : undefined,
-    });
-    socket.once("secureConnect", () => {
-      if (!verify || socket.authorized || hasKey(socket, trustedKeys)) return ready(socket);
-      const code = String(socket.authorizationError);
-      failed(refusalOfIdentity(socket.getPeerCertificate()) ?? Object.assign(new Error(code), { code }));
-    });
-    socket.on("error", (cause) => failed(explainedToClient(cause)));
+  const { serverName = connection.remote.host, otherName, verify = true } = options;
+  try {
+    const { secured, socket } = await secure(
+      connection,
+      options,
+      (stream) => clientSocket(stream, serverName, options),
+    );
+    const presented = presentedTo(socket);
+    const hosts = otherName === undefined ? [serverName] : [serverName, otherName];
+    // An operator may pin the key of a server that is not verified otherwise.
+    const own = verify ? acceptedServer(presented, hosts, options) : provedCertificate(presented, "server");
+    secured.tls = "reason" in own ? sessionOf(socket) : infoOf(socket, own, "server", options);
+    if (!verify || !("reason" in own)) return secured;
+    await secured.close();
+    throw new NetworkFailed(own.code, `${ACTION}: ${own.reason}`);
+  } catch (cause) {
+    await connection.close();
+    const failure = networkFailure(ACTION, cause);
+    throw failure.cause === undefined ? failure : explained(failure);
+  }
+}
+
+function clientSocket(stream: Duplex, name: string, { certificate, key }: TlsOptions): tls.TLSSocket {
+  const socket = tls.connect({
+    socket: stream,
+    ...certificate !== undefined && key !== undefined && { cert: certificate, key },
+    // With a list of its own, the runtime resumes no session, whose certificate might have been replaced.
+    ca: [],
+    rejectUnauthorized: false,
+    checkServerIdentity: () => undefined,
+    // An address cannot be announced.
+    ...canonicalAddress(name) === undefined && { servername: name },
   });
-  return secured;
+  // The runtime calls this from an event, where the exception for a malformed certificate would end the process.
+  return Object.assign(socket, { getPeerCertificate: () => ({}) });
 }
 
-/** The runtime reports most faults of a server's certificate as an unknown authority. */
-function explainedToClient(cause: Error): Error {
-  const { code } = cause as { code?: unknown };
-  if (code !== "UNABLE_TO_VERIFY_LEAF_SIGNATURE") return cause;
-  const reasons = "its authority is unknown, it is not valid by this host's clock, or it is not made for servers";
-  return new NetworkFailed(code, `${ACTION}: ${cause.message}: ${reasons}`, { cause });
-}
-
-function hasKey(socket: tls.TLSSocket, digests: readonly string[]): boolean {
-  return hasTrustedKey(new X509Certificate(socket.getPeerCertificate().raw), digests);
-}
-
-type Start = (stream: Duplex, ready: (socket: tls.TLSSocket) => void, failed: (cause: unknown) => void) => void;
-
+/** Every error of the socket, now or later, ends only this connection. */
 async function secure(
   connection: Connection,
   options: TlsOptions,
-  start: Start,
-): Promise<{ secured: Connection; socket: tls.TLSSocket }> {
+  start: (stream: Duplex) => tls.TLSSocket,
+): Promise<{ secured: TlsConnection; socket: tls.TLSSocket }> {
   const secured = new TlsConnection(connection);
+  let started: tls.TLSSocket | undefined;
   try {
     const ready = new Promise<tls.TLSSocket>((resolve, reject) => {
       secured.encrypted.on("error", reject);
-      start(secured.encrypted, resolve, reject);
+      const socket = started = start(secured.encrypted);
+      socket.once("secure", () => resolve(socket)).on("error", reject);
+      // A server's socket reports the errors of its session only with this event.
+      socket.on("_tlsError", (cause: Error) => socket.destroy(cause));
     });
     await withTimeLimit(secured.handshake(ready), options.timeout ?? usualTimeout, ACTION);
-    const socket = await ready;
-    secured.tls = infoOf(socket, options);
-    return { secured, socket };
+    return { secured, socket: await ready };
   } catch (cause) {
     await secured.close();
+    started?.destroy();
     throw networkFailure(ACTION, cause);
   }
 }
 
-function certificates(options: TlsOptions): tls.SecureContextOptions {
-  return {
-    ...(options.certificate === undefined ? {} : { cert: options.certificate }),
-    ...(options.key === undefined ? {} : { key: options.key }),
-    ...(options.authorities === undefined ? {} : { ca: options.authorities }),
-  };
+function sessionOf(socket: tls.TLSSocket): TlsInfo {
+  return { version: socket.getProtocol() ?? "", cipher: socket.getCipher()?.standardName ?? "" };
 }
 
-function isAddress(name: string): boolean {
-  return name.includes(":") || /^[0-9.]+$/.test(name);
-}
-
-function infoOf(socket: tls.TLSSocket, { authorities = "", verify }: TlsOptions): TlsInfo {
-  const { raw } = socket.getPeerCertificate() as Partial<tls.PeerCertificate> ?? {};
-  const certificate = raw && new X509Certificate(raw);
-  const session = { version: socket.getProtocol() ?? "", cipher: socket.getCipher()?.standardName ?? "" };
-  // An operator may pin the key of a server that is not verified otherwise.
-  if (certificate === undefined || verify === false && !isKeyProved(certificate)) return session;
+/** The certificates stay in the runtime's session, so that a connection does not hold them twice. */
+function infoOf(socket: tls.TLSSocket, own: Certificate, role: Role, { authorities = "" }: TlsOptions): TlsInfo {
+  const pathTo = (trusted: string) => trustedPath(presentedTo(socket), role, trusted);
   return {
-    ...session,
-    peer: peerOf(certificate),
-    chain: () => verifiedChain(socket.getPeerCertificate(true) ?? {}, authorities) ?? [certificate.toString()],
-    isTrustedBy: (others) =>
-      others === authorities || verifiedChain(socket.getPeerCertificate(true) ?? {}, others) !== undefined,
+    ...sessionOf(socket),
+    peer: peerOf(own),
+    chain: () => {
+      const path = pathTo(authorities);
+      return ("reason" in path ? presentedTo(socket).slice(0, 1).map((raw) => ({ raw })) : path).map(pemOf);
+    },
+    isTrustedBy: (others) => others === authorities || !("reason" in pathTo(others)),
   };
 }

@@ -75,6 +75,8 @@ export class TlsConnection implements Connection {
     // A failure of the session must not wait for the peer's next bytes.
     const failed = new Promise<never>((_resolve, reject) => adopted.catch(reject));
     failed.catch(() => {});
+    // The runtime starts the session in a deferred call, which would throw if earlier input made the session fail.
+    await new Promise((resolve) => process.nextTick(resolve));
     for (let Failure = GoneBeforeHandshake; !isSettled; Failure = NetworkFailed) {
       const count = await Promise.race([this.#raw.read(buffer).catch(endIfReset), failed]);
       if (count === 0) throw new Failure("ECONNRESET", "TLS handshake error: the peer went away");

@@ -109,6 +109,7 @@ Deno.test({
         await transfer(connected(sides.client), server, 10);
         assert.deepEqual(server.tls!.peer, {
           subject: "CN=client,OU=test",
+          subjectParts: [[{ type: "OU", value: "test" }], [{ type: "CN", value: "client" }]],
           dnsNames: ["client.test"],
           emails: ["client@test.example"],
           uris: ["urn:client"],
@@ -121,8 +122,12 @@ Deno.test({
 const refused: readonly [name: string, identity: Identity | Record<string, never>, reason: RegExp][] = [
   ["no certificate", {}, /the client has shown no certificate$/],
   ["a stranger's certificate", untrustedIdentity, /no authority in the CA file vouches for .*"CN=stranger"/],
-  ["an expired certificate", expiredIdentity, /certificate "CN=odd" has expired on Jan +1 /],
-  ["a certificate of an expired authority", orphanedIdentity, /the authority of .*"CN=odd" has expired/],
+  ["an expired certificate", expiredIdentity, /certificate "CN=odd" has expired on 2021-01-01T/],
+  [
+    "a certificate of an expired authority",
+    orphanedIdentity,
+    /the authority "CN=expired-authority" of .*"CN=odd" has expired/,
+  ],
   ["a certificate of version 1", version1Identity, /certificate "CN=odd" is of X\.509 version 1/],
 ];
 for (const [name, identity, reason] of refused) {
@@ -361,11 +366,11 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the client says that a refused certificate may have expired",
+  name: "the client says that a refused certificate has expired",
   ignore,
   fn: () =>
     handshake({ server: expiredIdentity, client: { ...trusting, authorities: oddAuthority } }, (sides) => {
-      assert.match(String(sides.client), /not valid by this host's clock/);
+      assert.match(String(sides.client), /the server's certificate "CN=odd" has expired on 2021/);
       return Promise.resolve();
     }),
 });

@@ -314,14 +314,14 @@ encrypted.postgres("a server with a forged certificate is refused", async (fixtu
   await at.encrypt(forgedIdentities["of version 1"]);
   const checked = `sslmode=verify-ca sslrootcert=${certificatePath("authority.pem")}`;
   const source = withSource(args, (source) => source.replace("sslmode=disable", checked));
-  assert.match(await refusal(fixture, source), /certificate is of X\.509 version 1/);
+  assert.match(await refusal(fixture, source), /certificate "CN=localhost" is of X\.509 version 1/);
 });
 
 encrypted.mysql("a server with a forged certificate is refused", async (fixture, args, at) => {
   await at.encrypt(forgedIdentities["of version 1"]);
   const source = withSource(args, (source) => `${source.replace("127.0.0.1", "localhost")}?tls=true`);
   const env = { SSL_CERT_FILE: certificatePath("authority.pem") };
-  assert.match(await refusal(fixture, source, env), /certificate is of X\.509 version 1/);
+  assert.match(await refusal(fixture, source, env), /certificate "CN=localhost" is of X\.509 version 1/);
 });
 
 sqlScenarios("postgres")("a missing password is asked for", async (fixture, args) => {

@@ -4,11 +4,24 @@ import type { DatabaseSource } from "../../../store/sql/mod.ts";
 
 /** PEM texts and checks for connections with TLS. */
 export interface TlsFiles {
-  readonly ca?: string;
+  readonly ca?: string | readonly string[];
   readonly cert?: string;
   readonly key?: string;
-  /** Must accept the server before a password is sent. */
-  readonly checkServerIdentity?: ServerCheck;
+  /** Must accept the server before a password is sent. Absent: the runtime verifies the server, if anything does. */
+  readonly check?: ServerCheck;
+}
+
+/** A driver's socket of `node:tls`. */
+export interface TlsSocket {
+  getPeerCertificate(detailed?: boolean): object;
+  prependOnceListener(event: "secureConnect", listener: () => void): void;
+  destroy(error: Error): void;
+}
+
+/** Keeps the runtime from parsing the chain in an event, where a malformed certificate would end the process. */
+export function hideChain(socket: TlsSocket): void {
+  const { getPeerCertificate } = socket;
+  socket.getPeerCertificate = () => getPeerCertificate.call(socket);
 }
 
 /**

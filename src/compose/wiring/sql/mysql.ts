@@ -96,7 +96,8 @@ export async function connectMysql(
     pool.pool.on("connection", (connection: NewConnection) => connection.on("error", () => {}));
     return pool as unknown as Pool;
   };
-  const ssl = { ...files, rejectUnauthorized: tls?.verify !== "nothing", verifyIdentity: tls?.verify === "host" };
+  const byRuntime = files?.check === undefined && tls?.verify !== "nothing";
+  const ssl = { ...files, rejectUnauthorized: byRuntime, verifyIdentity: byRuntime && tls?.verify === "host" };
   let pool = open(tls === undefined ? {} : { ssl });
   if (tls?.optional === true && !await supportsTls(pool)) {
     await pool.end();

@@ -11,6 +11,7 @@ import {
 } from "../../../ports/database.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { DatabaseSource } from "../../../store/sql/mod.ts";
+import { checkingServer } from "./postgres_tls.ts";
 import { hiding, IDLE_TRANSACTION, linkFailure, type Place, ReadOnlyServer, type TlsFiles } from "./database_errors.ts";
 import { type ConnectionPool, PooledDatabase } from "./pooled_database.ts";
 import { requiringChannelBinding } from "./postgres_channel_binding.ts";
@@ -107,7 +108,10 @@ export async function connectPostgres(
       ...{ host, port, user, password, database },
       ssl: tls === undefined ? false : tlsOptions(tls.verify, files),
       enableChannelBinding: channelBinding !== undefined,
-      ...(channelBinding === "require" ? { Client: requiringChannelBinding(Client) } : {}),
+      Client: checkingServer(
+        channelBinding === "require" ? requiringChannelBinding(Client) : Client,
+        files?.check,
+      ),
       application_name: name,
       options: argumentsOf(source.options, others),
       connectionTimeoutMillis: connectTimeout > 0 ? connectTimeout : CONNECT_TIMEOUT,
@@ -147,8 +151,8 @@ async function limitTransactions(client: Client): Promise<void> {
 
 function tlsOptions(verify: "nothing" | "issuer" | "host", files: TlsFiles | undefined) {
   return {
-    rejectUnauthorized: verify !== "nothing",
-    ...(verify === "issuer" ? { checkServerIdentity: () => undefined } : {}),
+    rejectUnauthorized: verify !== "nothing" && files?.check === undefined,
+    ...(verify === "issuer" || files?.check !== undefined ? { checkServerIdentity: () => undefined } : {}),
     ...files,
   };
 }

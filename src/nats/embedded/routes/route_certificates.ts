@@ -2,7 +2,7 @@
 import type { PeerCertificate } from "../../../ports/network.ts";
 import type { RouteTlsOptions } from "../embedded_nats_options.ts";
 import type { RouteUrl } from "./route_urls.ts";
-import { bestName } from "../security/mod.ts";
+import { CertificateUsers } from "../security/mod.ts";
 
 /** Whether certificates decide which servers may connect. */
 export function certificatesDecide(tls: RouteTlsOptions | undefined): boolean {
@@ -24,10 +24,10 @@ export function certificateAdmits(
   { urls, user }: Known,
 ): boolean {
   if (certificate === undefined) return false;
-  const { dnsNames, emails, uris } = certificate;
+  const { dnsNames } = certificate;
   if (tls.knownUrlsOnly === true && urls.some((url) => dnsNames.some((name) => isNameOf(name, url.host)))) return true;
   if (tls.verifyAndMap !== true || user === undefined) return false;
-  return [...emails, ...dnsNames, ...uris].includes(user) || bestName([user], certificate) !== undefined;
+  return new CertificateUsers([user]).nameOf(certificate) !== undefined;
 }
 
 /** Whether a name in a certificate matches a host. Its first label may be `*`. */

@@ -18,7 +18,7 @@ import { isHash } from "../../../protocol/accounts/password_hashes.ts";
 import { samePassword } from "./passwords.ts";
 import { refusalOfTls } from "./tls_rules.ts";
 import { Permissions } from "./permissions.ts";
-import { bestName, commonNameOf } from "./distinguished_names.ts";
+import { CertificateUsers, commonNameOf } from "./distinguished_names.ts";
 import { signed } from "./nkeys.ts";
 import { overlap } from "../../../protocol/subjects/subjects.ts";
 import { covers } from "../subjects/mod.ts";
@@ -47,6 +47,7 @@ export class Authorization implements Authenticator {
   readonly #deps: AuthorizationDependencies;
   readonly #users = new Map<string, UserOptions>();
   readonly #nkeys = new Map<string, NkeyUserOptions>();
+  #certified: CertificateUsers | undefined;
 
   constructor(options: AuthorizationOptions, deps: AuthorizationDependencies) {
     this.#options = options;
@@ -186,15 +187,14 @@ export class Authorization implements Authenticator {
     return this.#checkPassword(user.password ?? "", request.password, user, attempt);
   }
 
-  /** Returns the first user that the certificate names: by e-mail, DNS name, URI, then subject. */
+  /** Returns the user that the certificate names, among those that may use this type of connection. */
   #userOf(certificate: PeerCertificate | undefined): UserOptions | undefined {
     if (certificate === undefined) return undefined;
     if (this.#options.commonNames !== undefined) return this.#userNamed(commonNameOf(certificate) ?? "");
-    for (const name of [...certificate.emails, ...certificate.dnsNames, ...certificate.uris]) {
-      const user = this.#users.get(name);
-      if (user !== undefined) return user;
-    }
-    const name = bestName([...this.#users.keys()], certificate);
+    this.#certified ??= new CertificateUsers(
+      [...this.#users.values()].filter(({ barred }) => barred !== true).map(({ user }) => user),
+    );
+    const name = this.#certified.nameOf(certificate);
     return name === undefined ? undefined : this.#users.get(name);
   }
 

@@ -17,7 +17,7 @@ export type {
 export { Authorization, hasNoCredentials, withoutReserved } from "./authorization.ts";
 export { cookieCredentials } from "./cookies.ts";
 export { DenyList } from "./deny_list.ts";
-export { bestName } from "./distinguished_names.ts";
+export { CertificateUsers } from "./distinguished_names.ts";
 export { isHash } from "../../../protocol/accounts/password_hashes.ts";
 export { samePassword } from "./passwords.ts";
 export { refusalOfOrigin } from "./origins.ts";

@@ -3,7 +3,6 @@ import { matches } from "../../../protocol/subjects/subjects.ts";
 import assert from "node:assert/strict";
 import { covers, splitEntry } from "./mod.ts";
 import fc from "fast-check";
-import { sameName } from "../security/distinguished_names.ts";
 
 const pattern = fc.array(fc.constantFrom("a", "東", "*"), { minLength: 1, maxLength: 4 })
   .chain((tokens) => fc.boolean().map((rest) => [...tokens, ...(rest ? [">"] : [])].join(".")));
@@ -35,14 +34,4 @@ Deno.test("a pattern matches every subject of a pattern that it covers", () => {
 Deno.test("an entry may name a queue", () => {
   assert.deepEqual(splitEntry(utf8("a.b")), { subject: "a.b", queue: undefined });
   assert.deepEqual(splitEntry(utf8(" a.b  q.* ")), { subject: "a.b", queue: "q.*" });
-});
-
-Deno.test("distinguished names are the same in any order of their parts", () => {
-  assert.ok(sameName("CN=a,OU=b", "OU=b, CN=a"));
-  assert.ok(sameName("cn=a", "CN=a"));
-  assert.ok(sameName("CN=a\\,b", "CN=a\\,b"));
-  for (const other of ["CN=b,OU=b", "CN=a", "CN=a,OU=b,O=c", "", "me"]) {
-    assert.equal(sameName("CN=a,OU=b", other), false);
-  }
-  assert.equal(sameName("me", "me"), false);
 });

@@ -3,18 +3,18 @@ import type { Connection, TlsOptions } from "../../../ports/network.ts";
 import { networkFailure, withTimeLimit } from "../../network/network_failures.ts";
 import { needsCurrentRuntime } from "../../runtime_version.ts";
 import { TcpConnection } from "../../network/tcp_connection.ts";
-import { nanosFromMillis } from "../../../protocol/units.ts";
-import { certificatesIn, PEM_CERTIFICATE } from "../certificates.ts";
+import { nativeAuthorities } from "../certificates.ts";
 
 /** As `secureAsClient`, without client certificates, and always verifying the server. Rejects with NetworkFailed. */
 export async function secureNatively(connection: Connection, options: TlsOptions): Promise<Connection> {
   if (options.certificate !== undefined) throw needsCurrentRuntime("TLS with a client certificate");
   if (options.verify === false || !(connection instanceof TcpConnection)) throw needsCurrentRuntime("TLS unverified");
   const action = "TLS handshake error";
+  const hostname = options.serverName ?? connection.remote.host;
   try {
     const stream = await Deno.startTls(connection.native as Deno.TcpConn, {
-      hostname: options.serverName ?? connection.remote.host,
-      ...(options.authorities === undefined ? {} : { caCerts: validAuthorities(options.authorities) }),
+      hostname,
+      ...(options.authorities === undefined ? {} : { caCerts: nativeAuthorities(options.authorities, hostname) }),
     });
     await withTimeLimit(stream.handshake(), options.timeout ?? 2_000, action);
     return new TcpConnection(stream, { version: "", cipher: "" });
@@ -23,14 +23,6 @@ export async function secureNatively(connection: Connection, options: TlsOptions
     const feature = missingFeature(cause, options);
     throw networkFailure(action, feature === undefined ? cause : needsCurrentRuntime(feature));
   }
-}
-
-/** The runtime trusts an authority whatever its dates. */
-function validAuthorities(authorities: string): string[] {
-  const now = nanosFromMillis(Date.now());
-  return [...authorities.matchAll(PEM_CERTIFICATE)].map(([pem]) => pem).filter((pem) =>
-    certificatesIn(pem).every(({ validFrom, validUntil }) => validFrom <= now && now <= validUntil)
-  );
 }
 
 /** Returns what the current runtime would have accepted, if anything. */
