@@ -73,9 +73,9 @@ async function secureVerifying(raw: Connection, options: TlsOptions, highest: tl
   throw new NetworkFailed("", `${ACTION}: an earlier session cannot be resumed: ${reason}`);
 }
 
-/** The runtime reports a failed signature of the client as an unknown authority. */
+/** The runtime reports a failed signature of the peer with the code of its unused verdict on the chain. */
 function explained(cause: NetworkFailed): NetworkFailed {
-  if (cause.code !== "UNABLE_TO_VERIFY_LEAF_SIGNATURE") return cause;
+  if (cause.cause === undefined || !/^(UNABLE_TO_|CERT_)|SELF_SIGNED/.test(cause.code)) return cause;
   const hint = `it has another key than its certificate, an RSA key below ${SHORTEST_RSA_KEY} bits, ` +
     "or an unsupported critical extension";
   return new NetworkFailed("", `${ACTION}: the peer's signature is not taken: ${hint}`, { cause });
@@ -113,8 +113,7 @@ export async function secureAsClient(connection: Connection, options: TlsOptions
     throw new NetworkFailed(own.code, `${ACTION}: ${own.reason}`);
   } catch (cause) {
     await connection.close();
-    const failure = networkFailure(ACTION, cause);
-    throw failure.cause === undefined ? failure : explained(failure);
+    throw explained(networkFailure(ACTION, cause));
   }
 }
 
