@@ -18,6 +18,8 @@ const VIRTUAL_FOLDERS = ["tests/simulation", "tests/scenarios/jetstream_api", "t
  */
 export const LONG_FILES: readonly string[] = [
   "scripts/bundle_test.ts",
+  "tests/differential/certificates/chains_test.ts",
+  "tests/differential/certificates/subjects_test.ts",
   "tests/interop/mqtt_credentials_test.ts",
   "tests/interop/mqtt_import_test.ts",
   "tests/interop/mqtt_mosquitto_test.ts",

@@ -61,6 +61,9 @@ export const forgedIdentities = {
   "with an intermediate of version 1": { certificate: text("forged_chain.pem"), key: text("odd.key") },
 };
 
+/** For `localhost` and 127.0.0.1, signed by {@link serverIdentity}, which is no CA. */
+export const usurpedIdentity = { certificate: text("signed_by_server.pem"), key: text("odd.key") };
+
 /** The CAs of {@link rareIdentity}. */
 export const rareAuthorities = text("rare_authorities.pem");
 

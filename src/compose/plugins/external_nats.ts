@@ -16,6 +16,7 @@ import type { BusPlugin, Nats, System } from "../registry.ts";
 import { ownCertificateWarnings } from "../wiring/nats/certificate_warnings.ts";
 import { monitoringPage } from "./embedded_nats.ts";
 import { embeddedOptions } from "../wiring/nats/embedded_options.ts";
+import { given } from "../wiring/given.ts";
 import { optionalTextFile } from "../wiring/texts.ts";
 
 const UNVERIFIED_WARNING = "TLS certificate chain and hostname will not be verified. DO NOT USE IN PRODUCTION!";
@@ -110,12 +111,19 @@ function serversIn(text: string): string[] {
   }
 }
 
-function clientOptions({ nats, streaming }: Options, { files }: System): Omit<ClientBusOptions, "name"> {
+function clientOptions({ nats, streaming }: Options, { files, network }: System): Omit<ClientBusOptions, "name"> {
   const { tls } = streaming;
   // The NATS flags, such as `-user`, take precedence over the streaming options, as in the Go server.
   const { user, password } = nats.user === "" ? { user: streaming.username, password: streaming.password } : nats;
   const secured = streaming.secure || tls.clientCert !== "" || tls.clientCa !== "" || tls.insecure ||
     tls.serverName !== "";
+  const texts = given({
+    authorities: optionalTextFile(files, tls.clientCa, "certificate authority"),
+    certificate: optionalTextFile(files, tls.clientCert, "client certificate"),
+    key: optionalTextFile(files, tls.clientKey, "client key"),
+  });
+  const refusal = network.refusalOfPem?.(texts);
+  if (refusal !== undefined) throw new StartFailed(`nats: error loading TLS files: ${refusal}`);
   return {
     servers: serversIn(streaming.natsServer),
     user: user || undefined,
@@ -123,16 +131,6 @@ function clientOptions({ nats, streaming }: Options, { files }: System): Omit<Cl
     token: nats.token || streaming.token || undefined,
     credentials: optionalTextFile(files, streaming.credentials, "credentials"),
     nkeySeed: optionalTextFile(files, streaming.nkeySeedFile, "nkey seed"),
-    ...(secured
-      ? {
-        tls: {
-          authorities: optionalTextFile(files, tls.clientCa, "certificate authority"),
-          certificate: optionalTextFile(files, tls.clientCert, "client certificate"),
-          key: optionalTextFile(files, tls.clientKey, "client key"),
-          serverName: tls.serverName || undefined,
-          insecure: tls.insecure,
-        },
-      }
-      : {}),
+    ...(secured ? { tls: { ...texts, serverName: tls.serverName || undefined, insecure: tls.insecure } } : {}),
   };
 }

@@ -7,6 +7,7 @@ import { keepingRecent } from "./recent.ts";
 import type { Certificate } from "./x509/certificate.ts";
 import { distinguishedName, isValidFor } from "./x509/names.ts";
 import { pemOf, readPem } from "./x509/pem.ts";
+import { faultOf, faultOfIssuer } from "./x509/rules.ts";
 
 const LOOPBACK = "127.0.0.1";
 /** Shorter RSA keys are refused by the runtime's TLS, on both sides. */
@@ -59,16 +60,14 @@ function refusalOfCertificates(pem: string): string | undefined {
 }
 
 /**
- * Returns the authorities for the runtime's native TLS, which lets each of them sign whatever its flags and dates. A
+ * Returns the authorities for the runtime's native TLS, which lets each of them sign whatever its flags, purposes and dates. A
  * certificate that is no authority remains only if it is for `host`, since its holder may be that server anyway.
  */
 export function nativeAuthorities(authorities: string, host: string): string[] {
   const now = Date.now();
-  return parsedCertificates(authorities).filter((certificate) => {
-    const { validFrom, validUntil, version, isAuthority, signsCertificates } = certificate;
-    const maySign = (version < 3 || isAuthority === true) && signsCertificates !== false;
-    return validFrom <= now && now <= validUntil && (maySign || isValidFor(certificate, host));
-  }).map(pemOf);
+  return parsedCertificates(authorities).filter((each) =>
+    faultOf(each, "server", now) === undefined && (faultOfIssuer(each, []) === undefined || isValidFor(each, host))
+  ).map(pemOf);
 }
 
 export const VERSION_1_FOR_HTTPS = "the certificate is of X.509 version 1, and HTTPS needs version 3";

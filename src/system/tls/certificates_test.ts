@@ -76,7 +76,9 @@ Deno.test("a PEM file is used whole, or refused with the line and the cause", ()
   }
   assert.match(pemChecks.refusalOfCertificates(authority.trim() + oddAuthority) ?? "", /on a line of its own/);
   assert.match(pemChecks.refusalOfCertificates(serverIdentity.key) ?? "", /no certificate/);
-  const usable = `# ours\n${authority}${serverIdentity.key}${block("EC PARAMETERS")}${oddAuthority}`;
+  const usable = `# ours\n${authority.replace(/^(?=.)/gm, "# ")}${authority}${serverIdentity.key}${
+    block("EC PARAMETERS")
+  }${oddAuthority}`;
   for (const text of [usable, usable.replaceAll("\n", "\r\n"), usable.trim()]) {
     assert.equal(pemChecks.refusalOfCertificates(text), undefined);
     assert.equal(certificatesIn(text).length, 2);

@@ -11,8 +11,9 @@ import { selfSignedIdentity } from "./self_signed.ts";
 import { type Certificate, parseCertificate } from "./x509/certificate.ts";
 import { Malformed } from "./x509/der.ts";
 import { addressText, canonicalAddress, isValidFor, quotedSubject } from "./x509/names.ts";
-import { findPath, type Path, type Refusal, type Role } from "./x509/paths.ts";
-import { pemOf, readPem } from "./x509/pem.ts";
+import { findPath, type Path } from "./x509/paths.ts";
+import type { Refusal, Role } from "./x509/rules.ts";
+import { pemOf } from "./x509/pem.ts";
 import { keyOf } from "./x509/signatures.ts";
 
 /** The limit on the certificates that are taken from a peer. Servers of 1.6.0 present their whole CA file. */
@@ -48,15 +49,15 @@ export function provedCertificate([raw]: Presented, role: Role): Certificate | R
   const named = () => `the ${role}'s certificate ${quotedSubject(own)}`;
   // The runtime skips the handshake's signature for other versions, and as a client for any encoding that it rejects.
   if (own.version !== 3) return refusal(`${named()} is of X.509 version ${own.version}: make one of version 3`);
-  return role === "client" || isReadByRuntime(pemOf(own)) ? own : refusal(`${named()} has an unsupported encoding`);
+  return role === "client" || isReadByRuntime(pemOf(own), own)
+    ? own
+    : refusal(`${named()} has an unsupported encoding`);
 }
 
 let otherKey: string | undefined;
 
-const isReadByRuntime = keepingRecent(32, (pem): boolean => {
+const isReadByRuntime = keepingRecent(32, (pem, certificate: Certificate): boolean => {
   try {
-    const [certificate] = readPem(pem).certificates;
-    if (certificate === undefined) return false;
     const canonicalKey = keyOf(certificate).export({ type: "spki", format: "der" });
     if (latin1(canonicalKey) !== latin1(certificate.publicKey)) return false;
     // This is the only call that reports whether the runtime's parser accepts a certificate. It opens no connection.

@@ -1,8 +1,11 @@
-/** Returns a function that keeps the results of `compute` for its last `limit` different arguments. */
-export function keepingRecent<T>(limit: number, compute: (key: string) => T): (key: string) => T {
+/** Returns a function that keeps the results of `compute` for its last `limit` keys. The key must determine the result. */
+export function keepingRecent<T, Rest extends unknown[]>(
+  limit: number,
+  compute: (key: string, ...rest: Rest) => T,
+): typeof compute {
   const kept = new Map<string, { readonly value: T }>();
-  return (key) => {
-    const entry = kept.get(key) ?? { value: compute(key) };
+  return (key, ...rest) => {
+    const entry = kept.get(key) ?? { value: compute(key, ...rest) };
     kept.delete(key);
     kept.set(key, entry);
     for (const oldest of kept.keys()) {

@@ -14,7 +14,7 @@ import { HandshakeAttempt } from "./stale_sessions.ts";
 import { TlsConnection } from "./tls_connection.ts";
 import type { Certificate } from "./x509/certificate.ts";
 import { canonicalAddress } from "./x509/names.ts";
-import type { Refusal, Role } from "./x509/paths.ts";
+import type { Refusal, Role } from "./x509/rules.ts";
 import { pemOf } from "./x509/pem.ts";
 
 const ACTION = "TLS handshake error";

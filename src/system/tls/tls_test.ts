@@ -13,6 +13,7 @@ import {
   rareIdentity,
   serverIdentity,
   untrustedIdentity,
+  usurpedIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
 import {
@@ -374,3 +375,23 @@ Deno.test({
       return Promise.resolve();
     }),
 });
+
+Deno.test(
+  "a trusted certificate that is no authority admits its holder, and nothing that it signs",
+  { ignore },
+  async () => {
+    const authorities = serverIdentity.certificate;
+    const side = (identity: Identity) => ({ ...identity, authorities, verify: true });
+    await handshake({ server: side(serverIdentity), client: side(serverIdentity) }, async (sides) => {
+      await transfer(connected(sides.client), connected(sides.server), 10);
+      assert.equal(connected(sides.server).tls!.isTrustedBy!(authority), true);
+      assert.equal(connected(sides.server).tls!.isTrustedBy!(oddAuthority), false);
+    });
+    await handshake({ server: side(serverIdentity), client: side(usurpedIdentity) }, async (sides) => {
+      assert.match(String(sides.server), /"CN=server,OU=test" of the client's .* lacks CA:TRUE/);
+    });
+    await handshake({ server: usurpedIdentity, client: { authorities } }, async (sides) => {
+      assert.match(String(sides.client), /"CN=server,OU=test" of the server's .* lacks CA:TRUE/);
+    });
+  },
+);

@@ -1,6 +1,6 @@
 /** The errors for a wrong database, one without the needed privileges, and one that stops accepting messages. */
 import assert from "node:assert/strict";
-import { certificatePath, forgedIdentities, serverIdentity } from "../../support/certificates.ts";
+import { certificatePath, forgedIdentities, serverIdentity, usurpedIdentity } from "../../support/certificates.ts";
 import type { DatabaseKind, DatabaseServer } from "../../support/processes/database_servers.ts";
 import { eventually } from "../../support/deadline.ts";
 import { freePort } from "../../support/ports.ts";
@@ -315,6 +315,11 @@ encrypted.postgres("a server with a forged certificate is refused", async (fixtu
   const checked = `sslmode=verify-ca sslrootcert=${certificatePath("authority.pem")}`;
   const source = withSource(args, (source) => source.replace("sslmode=disable", checked));
   assert.match(await refusal(fixture, source), /certificate "CN=localhost" is of X\.509 version 1/);
+  await at.encrypt(usurpedIdentity);
+  const listed = withSource(source, (each) => each.replace("authority.pem", "server.pem"));
+  assert.match(await refusal(fixture, listed), /may not sign certificates/);
+  const keyOnly = withSource(source, (each) => each.replace("authority.pem", "server.key"));
+  assert.match(await refusal(fixture, keyOnly), /^database TLS: CA file, it holds no certificate/);
 });
 
 encrypted.mysql("a server with a forged certificate is refused", async (fixture, args, at) => {
@@ -322,6 +327,11 @@ encrypted.mysql("a server with a forged certificate is refused", async (fixture,
   const source = withSource(args, (source) => `${source.replace("127.0.0.1", "localhost")}?tls=true`);
   const env = { SSL_CERT_FILE: certificatePath("authority.pem") };
   assert.match(await refusal(fixture, source, env), /certificate "CN=localhost" is of X\.509 version 1/);
+  await at.encrypt(usurpedIdentity);
+  const listed = { SSL_CERT_FILE: certificatePath("server.pem") };
+  assert.match(await refusal(fixture, source, listed), /may not sign certificates/);
+  await at.encrypt(serverIdentity);
+  await fixture.server(source, { env });
 });
 
 sqlScenarios("postgres")("a missing password is asked for", async (fixture, args) => {

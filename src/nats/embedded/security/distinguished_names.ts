@@ -44,7 +44,7 @@ export class CertificateUsers {
       ...printedNames(attributes).filter((name) => name !== "" && this.#names.has(name)),
       ...named([...textForms(subject), ...textForms(shortSubject).slice(1)]),
     ];
-    return fitting.sort((a, b) => partsOf(b).length - partsOf(a).length)[0];
+    return fitting.sort((a, b) => (b.match(PART)?.length ?? 0) - (a.match(PART)?.length ?? 0))[0];
   }
 }
 

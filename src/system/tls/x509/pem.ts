@@ -12,7 +12,8 @@ export interface PemContent {
 const CERTIFICATE = /^(X509 |TRUSTED )?CERTIFICATE$/;
 /** These blocks are often in one file with certificates, and say nothing about trust. */
 const HARMLESS = /(KEY|PARAMETERS|REQUEST)$/;
-const MARKER = /-{3,} ?(BEGIN|END) ([A-Z0-9 #]+)-*/g;
+/** The first branch skips a comment, with which operators disable a certificate. */
+const MARKER = /^[ \t]*#.*|-{4,}(BEGIN|END) ([A-Z0-9 ]+)-*/gm;
 
 export function readPem(text: string): PemContent {
   const certificates: Certificate[] = [];
@@ -22,6 +23,7 @@ export function readPem(text: string): PemContent {
   const reportOpen = () => open && report(open.index, `the ${open[2]} block has no END line: the file is incomplete`);
   for (const marker of text.matchAll(MARKER)) {
     const { 0: found, 1: kind, 2: label = "", index } = marker;
+    if (kind === undefined) continue;
     // The runtime skips such a block without an error.
     if (found !== `-----${kind} ${label}-----` || index > 0 && !/[\r\n]/.test(text.charAt(index - 1))) {
       report(index, `"-----${kind} ${label}-----" must be on a line of its own, without indentation`);

@@ -9,6 +9,7 @@ import {
   verify,
   X509Certificate,
 } from "node:crypto";
+import { keepingRecent } from "../recent.ts";
 import type { Certificate } from "./certificate.ts";
 import { childrenOf, identifierOf } from "./der.ts";
 
@@ -28,9 +29,6 @@ const PSS_HASHES = [["sha256", 32], ["sha384", 48], ["sha512", 64]] as const;
 /** The upper limit is that of Go's TLS, and bounds the time of one check. */
 const RSA_BITS = { least: 1_024, most: 8_192 };
 
-/** The keys of the trusted authorities live as long as their parsed certificates. */
-const keys = new WeakMap<Certificate, KeyObject>();
-
 export function hasAcceptedAlgorithm({ algorithm }: Certificate): boolean {
   try {
     return ALGORITHMS.has(identifierOf(childrenOf(algorithm)[0]));
@@ -40,15 +38,19 @@ export function hasAcceptedAlgorithm({ algorithm }: Certificate): boolean {
 }
 
 export function isSignedBy(certificate: Certificate, issuer: Certificate): boolean {
+  const digest = createHash("sha256").update(certificate.raw).update(issuer.publicKey).digest("base64");
+  return recentVerdict(digest, certificate, issuer);
+}
+
+/** Resumed sessions, intermediate authorities and the paths of one search repeat the same checks. */
+const recentVerdict = keepingRecent(2_048, (_digest, certificate: Certificate, issuer: Certificate): boolean => {
   try {
-    const key = keys.get(issuer) ?? keyOf(issuer);
-    keys.set(issuer, key);
-    return isSignedWith(certificate, key);
+    return isSignedWith(certificate, keyOf(issuer));
   } catch {
     // The runtime throws for a key or a signature that it cannot read.
     return false;
   }
-}
+});
 
 export function keyOf({ publicKey }: Certificate): KeyObject {
   return createPublicKey({ key: Buffer.from(publicKey), type: "spki", format: "der" });
