@@ -65,6 +65,10 @@ export interface DirectoryEntry {
 export interface DiskSpace {
   readonly free: number;
   readonly size: number;
+  /** How many more files and directories it can hold. Absent if it has no such limit. */
+  readonly freeFiles?: number;
+  /** Tells file systems apart. Absent if there is only one. */
+  readonly device?: number;
 }
 
 /** An exclusive lock on a file, held until released or the process ends. */

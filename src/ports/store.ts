@@ -260,14 +260,18 @@ export interface RecoveredState {
 
 /** Disk space that is set aside, so that acks, purges and deletions can be recorded on a full disk. */
 export interface SpaceReserve {
-  /** Releases the space, if `failure` or its cause is a full disk. Returns whether there was any. */
+  /** Releases some of the space, if `failure` or its cause is a full disk. Returns whether there was any. */
   spend(failure: Error): boolean;
   /** Sets the space aside, unless that is done. Returns why it cannot. */
   restore(): StoreFailed | undefined;
   /** Measures the space that further messages may take. `undefined` if that is unknown. */
   room?(): Room | undefined;
-  /** Leaves this much out of {@link room} from now on. */
+  /** The `DiskSpace.device` of the last measurement. */
+  readonly device?: number | undefined;
+  /** Sets this much more aside from now on, for a step that is not the store's. */
   keepFree?(bytes: number): void;
+  /** Runs a step that frees space but first writes `bytes`, and releases what it lacks. */
+  lend?(bytes: number, step: () => Promise<void>): Promise<void>;
   /** Returns why the disk does not admit `demand`, or `undefined`. Where it is absent, {@link restore} decides. */
   refusalOf?(demand: Demand): StoreFailed | undefined;
   /** An admitted demand is about to be written. */

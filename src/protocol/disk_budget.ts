@@ -1,6 +1,7 @@
 /**
- * How a server divides a disk. Messages are admitted only into the space above a headroom, which is left to the work that
- * frees space. Everything that holds dead bytes is a share of the disk, so live data of half its size always leave room.
+ * How a server divides a disk. From the top: messages, a headroom, and a reserve that is held against other programs. The
+ * reserve covers the largest step that frees space, and no write that can be refused reaches that part: see {@link FLOORS}.
+ * Everything that holds dead bytes is a share of the disk, so live data of half its size always leave room.
  */
 import { MARKS, type Operation, type Publish } from "./operations/operations.ts";
 
@@ -14,18 +15,20 @@ const MARGIN_MAX = 64 * MIB;
 const MESSAGE_OVERHEAD = 64;
 /** The directory and the first blocks of a channel's files. */
 const CHANNEL_BYTES = 32 * KIB;
-/** A write of this size that may use the headroom is never refused. */
-const SMALL_WRITE = 64 * KIB;
+/** The files of a new channel, and those that a write may add to a channel: a slice and `.first`. */
+const CHANNEL_FILES = 8, SLICE_FILES = 3;
 /** What the state keeps of a stream, a consumer, a client or a subscription, beyond its configuration. */
 const DEFINITION_OVERHEAD = 512;
-/** The most that a commit may define if it is to count as a reader's: see {@link Demand.isForReader}. */
+/** The most that a commit may define if it is to count as a reader's: see {@link FLOORS}. */
 const READER_BYTES = 4 * KIB;
-/** The size of the store's reserve on all but small disks. */
+/** The part of the reserve that is for records, on all but small disks. */
 export const STORE_RESERVE_MAX = 8 * MIB;
+/** The number of files in the reserve. */
+export const RESERVED_FILES = 24;
 
 /** The most bytes that each part may take. A setting may lower them. */
 export interface DiskBudget {
-  /** One slice of a channel. A compaction needs at most this much free space. */
+  /** One new slice of a channel. */
   readonly slice: number;
   /** How far a file is extended ahead of its contents. */
   readonly preallocation: number;
@@ -34,10 +37,9 @@ export interface DiskBudget {
   /** The Raft entries between two snapshots, and those that a snapshot retains. */
   readonly snapshotInterval: number;
   readonly trailingLog: number;
-  /** The files that hold space against other programs: for the store's records, and for votes. */
-  readonly storeReserve: number;
+  /** The file that holds space for votes. */
   readonly voteReserve: number;
-  /** Half of the headroom. One half is for a compaction, the other for records and the log between two snapshots. */
+  /** The least headroom. It is for records, and for the log between two snapshots. */
   readonly margin: number;
 }
 
@@ -50,7 +52,6 @@ export function diskBudget(size = Infinity): DiskBudget {
     logSegment: Math.floor(share / 2),
     snapshotInterval: 2 * share,
     trailingLog: share,
-    storeReserve: 2 * share,
     voteReserve: share,
     margin: Math.min(share, MARGIN_MAX),
   };
@@ -63,72 +64,100 @@ export function smallestDisk(maxPayload: number): number {
 
 /** The space that messages may take on a disk. */
 export interface Room {
-  /** Negative if the headroom is in use. */
+  /** Negative if the headroom or the reserve is in use. */
   readonly bytes: number;
   /** See {@link DiskBudget.margin}. */
   readonly margin: number;
+  /** How far the reserve lies below a room of 0. Release 1.6.0 omits it, and reports no less than `-margin` bytes. */
+  readonly headroom?: number;
+  /** The files that can be created, the reserved ones included. Absent if there is no limit. */
+  readonly files?: number;
 }
 
-/** `owed` is the part of the free space that is promised to something else. */
-export function roomOn({ free, size }: { readonly free: number; readonly size: number }, owed: number): Room {
-  const { margin } = diskBudget(size);
-  return { bytes: free - owed - 2 * margin, margin };
+/** Returns the part of the reserve that is for records. */
+export function recordReserve(margin: number): number {
+  return Math.min(2 * margin, STORE_RESERVE_MAX);
 }
 
-/** Whether dead bytes must be freed now, whatever that costs. */
-export function isLow({ bytes, margin }: Room): boolean {
-  return bytes < 2 * margin;
+/**
+ * `owed` is the part of the free space that is promised to something else. `slice` is what the reserve has for a compaction.
+ * While that is less than a margin, the headroom has the rest, so that a growing slice takes no room twice.
+ */
+export function roomOn(space: { free: number; size: number; freeFiles?: number }, owed: number, slice = 0): Room {
+  const { margin } = diskBudget(space.size);
+  const headroom = Math.max(margin, 2 * margin - slice);
+  return { bytes: space.free - owed - headroom, margin, headroom, files: space.freeFiles ?? Infinity };
 }
 
-/** Whether only the space for a compaction is left. */
-export function isExhausted({ bytes, margin }: Room): boolean {
-  return bytes + margin <= 0;
-}
+/**
+ * How far each class of write may go down, on a standalone server, a leader and a follower alike: into the headroom, into the
+ * reserve for records, and to how many files. Acks, purges, deletions and compactions are never refused, and have the rest.
+ */
+const FLOORS = {
+  /** A new channel or stream. */
+  channel: { headroom: 0, reserve: 0, files: RESERVED_FILES + 16 },
+  message: { headroom: 0, reserve: 0, files: 12 },
+  /** A large definition, or a key's deletion that adds more than it removes. */
+  addition: { headroom: 1 / 2, reserve: 0, files: 12 },
+  /** A small consumer, subscription or update, which a client may need to drain a stream. */
+  reader: { headroom: 1, reserve: 1 / 4, files: 8 },
+  /** Messages that free space, or that the disk already has. */
+  removal: { headroom: 1, reserve: 2 / 4, files: 8 },
+  /** The messages of a snapshot. A node with an equal disk must fit all that a leader has admitted, to commit a purge. */
+  copy: { headroom: 1, reserve: 3 / 4, files: 6 },
+} as const;
 
-/** What a publish has in addition if it deletes a key or an object on a full disk. Not replicated. */
-export interface Deletion {
-  readonly usesHeadroom: true;
-  /** It adds at least as much as it removes, so it gets only a quarter of the headroom. */
-  readonly freesNothing: boolean;
-}
+export type WriteClass = keyof typeof FLOORS;
+/** From the highest floor to the lowest. */
+const CLASSES = Object.keys(FLOORS) as WriteClass[];
 
 /** The space that operations ask for. */
 export interface Demand {
+  readonly kind: WriteClass;
   readonly bytes: number;
-  /** See {@link Publish.usesHeadroom}. */
-  readonly usesHeadroom: boolean;
-  /** See {@link Deletion.freesNothing}. */
-  readonly freesNothing?: boolean;
-  /**
-   * It defines a small consumer or the like, which a client may need to drain a stream after another program has filled the
-   * disk. It gets all but half of the store's reserve.
-   */
-  readonly isForReader?: boolean;
+  readonly files?: number;
 }
 
-export function fits(room: Room, { bytes, usesHeadroom, freesNothing, isForReader }: Demand): boolean {
-  if (isForReader === true) return bytes <= room.bytes + 2 * room.margin + Math.min(room.margin, STORE_RESERVE_MAX / 2);
-  if (usesHeadroom && freesNothing === true) return bytes <= room.bytes + room.margin / 2;
-  return usesHeadroom ? bytes <= SMALL_WRITE || bytes <= room.bytes + room.margin : bytes <= room.bytes;
+export function fits(room: Room, { kind, bytes, files = 0 }: Demand): boolean {
+  const [floor, reserve] = [FLOORS[kind], recordReserve(room.margin)];
+  // A report at the limit of release 1.6.0 may hide any shortage, so only removals fit there.
+  const { headroom = room.margin - FLOORS.reader.reserve * reserve } = room;
+  return bytes <= room.bytes + floor.headroom * headroom + floor.reserve * reserve &&
+    files <= (room.files ?? Infinity) - floor.files;
 }
 
-/** Returns what the operations add to a store, or `undefined` if they only change or remove what it has. */
+/** Whether the class may go on while the reserve is in use. */
+export function usesHeadroom({ kind }: Demand): boolean {
+  return FLOORS[kind].headroom > 0;
+}
+
+/** Whether dead bytes must be freed now, whatever that costs. */
+export function isLow(room: Room): boolean {
+  return !fits(room, { kind: "channel", bytes: 2 * room.margin, files: CHANNEL_FILES });
+}
+
+/** Returns what the operations add, in the class with their highest floor, or `undefined` if they only change or remove. */
 export function demandOf(operations: readonly Operation[]): Demand | undefined {
-  let bytes = 0;
-  let usesHeadroom = true, freesNothing = false;
+  let bytes = definedBytes(operations), files = 0;
+  let kind: WriteClass = bytes > READER_BYTES ? "addition" : bytes > 0 ? "reader" : "removal";
   for (const operation of operations) {
     if (operation.kind === "publish") bytes += packedBytes(operation) + operation.messages.count * MESSAGE_OVERHEAD;
     // The records are not counted, and the smallest are about as long as their overhead.
     else if (operation.kind === "load messages") bytes += 2 * operation.records.length;
     else if (operation.kind === "create channel") bytes += CHANNEL_BYTES;
     else continue;
-    usesHeadroom &&= operation.kind === "publish" && operation.usesHeadroom === true;
-    freesNothing ||= "freesNothing" in operation && operation.freesNothing === true;
+    files += filesOf(operation);
+    const own = operation.kind === "create channel"
+      ? "channel"
+      : (operation.kind === "publish" && operation.writeClass) || "message";
+    if (CLASSES.indexOf(own) < CLASSES.indexOf(kind)) kind = own;
   }
-  const defined = definedBytes(operations);
-  if (defined === 0) return bytes === 0 ? undefined : { bytes, usesHeadroom, freesNothing };
-  const isForReader = bytes === 0 && defined <= READER_BYTES;
-  return { bytes: bytes + defined, usesHeadroom, freesNothing: true, isForReader };
+  return bytes === 0 ? undefined : { kind, bytes, files };
+}
+
+/** Returns how many files the operation may create. */
+export function filesOf({ kind }: Operation): number {
+  return kind === "create channel" ? CHANNEL_FILES : kind === "publish" || kind === "load messages" ? SLICE_FILES : 0;
 }
 
 /** Returns by how much the operations may enlarge the state, and so every later snapshot. An update counts in full. */

@@ -117,7 +117,7 @@ export class RaftJournal implements ClusterJournal {
     this.#reports.join();
     const result = this.#cluster.propose("operations", payloads);
     if (result.kind === "refused") return Promise.reject(refusal(result.reason));
-    if (demand !== undefined) this.#cluster.space?.proposed(result.last, demand);
+    if (demand !== undefined) this.#cluster.space?.proposed(result.last, demand, operations);
     const pending = new PendingCommit(batches.length);
     batches.forEach((batch, i) => this.#proposals.add(result.first + i, result.term, batch, pending));
     this.#cluster.endBatch();
@@ -125,7 +125,7 @@ export class RaftJournal implements ClusterJournal {
   }
 
   hasSpaceFor(bytes: number): boolean {
-    return this.#cluster.space?.refusalOf({ bytes, usesHeadroom: false }) === undefined;
+    return this.#cluster.space?.refusalOf({ kind: "message", bytes }) === undefined;
   }
 
   commitReplies(keys: readonly RequestKey[]): Promise<void> {

@@ -1,4 +1,5 @@
 /** Wires a server's components together. Each gets only the dependencies that it uses. */
+import { roomOn } from "../protocol/disk_budget.ts";
 import type { ClusterClock } from "../ports/clock.ts";
 import type { Journal } from "../ports/journal.ts";
 import { LimitedLog } from "../ports/limited_log.ts";
@@ -153,7 +154,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const performing = { publisher, timers, deliverer, deadLetters, sessions, jetstream };
   outbound.connect(new EffectPerformer({ ...common, ...performing }));
   const { belongTo, damages } = core;
-  const places = () => placesOf(deps.disk, journal);
+  const places = () => placesOf(deps, journal);
   const { nodeId } = journal;
   const health = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
@@ -180,11 +181,13 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
 }
 
 /** Returns the directories of the store and the Raft log with their disk space, one per disk. */
-function placesOf(disk: ServerDependencies["disk"], { logPath = "" }: Journal): Place[] {
+function placesOf({ disk, store: { reserve } }: ServerDependencies, { logPath = "" }: Journal): Place[] {
   if (disk === undefined) return [];
   const places = [disk.directory, logPath].filter((path) => path !== "").flatMap((path): Place[] => {
     const space = disk.space(path);
-    return space === undefined ? [] : [{ path, ...space }];
+    if (space === undefined) return [];
+    const stored = reserve?.room?.();
+    return [{ path, ...space, room: stored && space.device === reserve?.device ? stored : roomOn(space, 0) }];
   });
   return places.filter(({ free, size }, i) =>
     places.findIndex((each) => each.free === free && each.size === size) === i

@@ -7,7 +7,7 @@ import type { DiskSpace } from "../ports/files.ts";
 import type { HealthProblems } from "../ports/journal.ts";
 import { LEAF_REPLY_TIMEOUT, type LeafLinks, type LeafRemoteState } from "../ports/leaf_links.ts";
 import { type Store, StoreFailed } from "../ports/store.ts";
-import { isLow as isLowOnRoom, roomOn } from "../protocol/disk_budget.ts";
+import { fits, isLow as isLowOnRoom, type Room } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
 import { type Durable, durablesOf, type Machine, missedBy } from "../streaming/mod.ts";
@@ -19,6 +19,7 @@ import { sharedDomains } from "./shared_domains.ts";
 /** A directory that this server writes to, with its disk's free space. */
 export interface Place extends DiskSpace {
   readonly path: string;
+  readonly room: Room;
 }
 
 export interface HealthDependencies {
@@ -94,13 +95,13 @@ export class HealthMonitor {
   get isOutOfSpace(): boolean {
     const { refused, clock } = this.#deps;
     const hasRefused = LACK_OF_ROOM.test(refused.storeFailure(clock.now()) ?? "");
-    return this.places.some((place) => roomOn(place, 0).bytes <= 0 || (hasRefused && isLow(place)));
+    return this.places.some((place) => isFull(place) || (hasRefused && isLow(place)));
   }
 
   get present(): HealthProblems {
     const { refused, clock, machine, recorder } = this.#deps;
     const found = this.places;
-    const full = found.find((place) => roomOn(place, 0).bytes <= 0);
+    const full = found.find(isFull);
     const refusal = refused.storeFailure(clock.now());
     // The space has been freed since, or the refused batch was larger than the disk.
     const isPast = LACK_OF_ROOM.test(refusal ?? "") && found.length > 0 && !found.some(isLow);
@@ -184,10 +185,15 @@ function dropText({ drops: { last } }: LeafLinks, now: Millis): string[] {
   return [`the leaf connection with ${JSON.stringify(last.name)} has dropped messages: ${reason}`];
 }
 
-function isLow({ free, size }: Place): boolean {
-  return free < Math.min(LOW_SHARE * size, ENOUGH_BYTES) || isLowOnRoom(roomOn({ free, size }, 0));
+function isFull({ room }: Place): boolean {
+  return !fits(room, { kind: "message", bytes: 1 });
 }
 
-function lowSpaceText({ path, free, size }: Place): string {
+function isLow({ free, size, room }: Place): boolean {
+  return free < Math.min(LOW_SHARE * size, ENOUGH_BYTES) || isLowOnRoom(room);
+}
+
+function lowSpaceText({ path, free, size, freeFiles, room }: Place): string {
+  if (isLowOnRoom({ ...room, bytes: Infinity })) return `${freeFiles} inodes are left on the disk of ${path}`;
   return `${formatBytes(free)} of ${formatBytes(size)} are left on the disk of ${path}`;
 }

@@ -107,8 +107,8 @@ export interface Publish {
   readonly conditional?: boolean;
   /** The message that this copy replaces. The operation then has exactly one message. */
   readonly original?: Original;
-  /** The messages are needed to free disk space or are on the disk already, so a full disk admits them. Not replicated. */
-  readonly usesHeadroom?: boolean;
+  /** Lets a full disk admit the messages: see `protocol/disk_budget.ts`. Not replicated. */
+  readonly writeClass?: "addition" | "removal";
 }
 
 /** A message of another channel that is retired atomically with the storing of its copy. */

@@ -112,9 +112,11 @@ export type DiskState = "ok" | "slow" | "low" | "full";
 
 /** The space that further messages may take on the sender's disk. The core only passes it on. */
 export interface RoomReport {
-  /** At least `-margin` on the wire. */
   readonly bytes: number;
   readonly margin: number;
+  /** Release 1.6.0 omits these two, and reports no less than `-margin` bytes. */
+  readonly headroom?: number;
+  readonly files?: number;
   /** The sender had applied the entries up to this one when it measured. */
   readonly index: number;
 }

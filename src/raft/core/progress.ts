@@ -62,10 +62,12 @@ export class Progress {
   repliedSentAt = NEVER;
   reportedDisk: DiskState = "ok";
   room: RoomReport | undefined;
-  /** Whether the member has replied to a heartbeat of this leader. Until then its {@link room} is unknown. */
+  /** Whether the member has replied to a heartbeat of this leader, and since its last snapshot. Until then its room is unknown. */
   hasReportedRoom = false;
   /** The member gets no entries, because it has no space for them. */
   isSpared = false;
+  /** Whether {@link isSpared} was decided with its room known, since it began to replicate. */
+  isReviewed = false;
   /** The member's reported applied index, or -1 before its first report. */
   applied = -1;
   /** The append since which the member has replicated without interruption. */
@@ -213,6 +215,8 @@ export class Progress {
   }
 
   #replicate(): void {
+    if (this.state === "snapshot") this.hasReportedRoom = false;
+    this.isReviewed = false;
     this.state = "replicate";
     this.steadySince = this.sequence;
     this.probing = false;

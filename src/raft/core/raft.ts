@@ -302,7 +302,10 @@ export class Raft {
 
   /** A leader sends no entries to these members, and resumes with all others. */
   spare(ids: readonly NodeId[]): void {
-    for (const peer of this.#leader?.peers.values() ?? []) peer.isSpared = ids.includes(peer.id);
+    for (const peer of this.#leader?.peers.values() ?? []) {
+      peer.isSpared = ids.includes(peer.id);
+      peer.isReviewed = peer.hasReportedRoom && peer.state === "replicate";
+    }
   }
 
   /** A leader sends its commit index to the followers now, so that they apply the same entries while it does. */

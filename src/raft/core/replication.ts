@@ -3,6 +3,9 @@ import type { Append, AppendRefusal, SnapshotMark } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 import type { Progress } from "./progress.ts";
 
+/** A member with room for this many windows cannot fill up before the leader next reviews its room. */
+const TIGHT_WINDOWS = 16;
+
 /** Sends the entries that the member lacks, as far as its window allows. */
 export function replicate(state: NodeState, peer: Progress): void {
   while (!peer.paused) {
@@ -30,8 +33,11 @@ function sendOne(state: NodeState, peer: Progress): boolean {
     announce(state, peer);
     return false;
   }
-  if (peer.isSpared && peer.state === "replicate") return false;
-  if (peer.next > log.lastIndex) {
+  // A backlog could take the space that a nearly full member needs for a compaction.
+  const isTight = (peer.room?.bytes ?? Infinity) < TIGHT_WINDOWS * limits.windowBytes;
+  const isHeld = peer.isSpared || (isTight && peer.next <= log.commit && !peer.isReviewed);
+  if (isHeld && peer.state === "replicate") return false;
+  if (isHeld || peer.next > log.lastIndex) {
     sendAppend(state, peer, prevTerm, []);
     return true;
   }

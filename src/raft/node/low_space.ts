@@ -1,32 +1,39 @@
 /**
  * Keeps a cluster from filling its disks. Each node measures its room and reports it to the leader, with the index that it had
- * applied. The leader subtracts the later entries, and proposes messages only if they fit on its own disk and on a quorum's.
- * Consumers and subscriptions are admitted likewise. Acks, purges and deletions are always proposed.
- * If another program fills a disk, the first write that fails spends the store's reserve.
+ * applied. The leader subtracts the later entries, and proposes a write only if it stays above the floor of its class
+ * (`protocol/disk_budget.ts`) on its own disk and on a quorum's. Acks, purges and deletions are always proposed.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { Log } from "../../ports/log.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
-import { type Demand, fits, isLow, type Room, roomOn } from "../../protocol/disk_budget.ts";
+import {
+  type Demand,
+  diskBudget,
+  fits,
+  isLow,
+  recordReserve,
+  type Room,
+  roomOn,
+  usesHeadroom,
+} from "../../protocol/disk_budget.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { NodeId, Raft, RoomReport } from "../core/mod.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
 import { betterLeader, type MemberDisk, membersToSpare, voterWithoutRoom } from "./quorum_space.ts";
-import { SpaceLedger } from "./space_ledger.ts";
+import { AMPLE_FILES, SpaceLedger } from "./space_ledger.ts";
 
 /** A message is in the log and in the store. Both count on each disk, because the two may share one. */
 const COPIES = 2;
 const MEASURE_INTERVAL: Millis = 100;
 /** With this much room a node measures less often. */
 const AMPLE_BYTES = 1024 ** 3, AMPLE_INTERVAL: Millis = 1_000;
-const NOTHING: Demand = { bytes: 0, usesHeadroom: false };
+const NOTHING: Demand = { kind: "message", bytes: 0 };
 
 export interface LowSpaceDependencies {
   readonly raft: Raft;
   readonly directory: RaftDirectory;
   readonly reserve: SpaceReserve | undefined;
   readonly clock: Clock;
-  readonly log: Log;
   /** The index of the last entry whose messages the store has. */
   applied(): number;
   changed(isLow: boolean): void;
@@ -68,6 +75,7 @@ export class LowSpace {
   /** The next snapshot will be about as large as this one, and must fit beside it. */
   snapshotWritten(bytes: number): void {
     this.#snapshotBytes = bytes + this.#growth;
+    this.#measureAt = -Infinity;
     this.#deps.reserve?.keepFree?.(this.#snapshotBytes);
   }
 
@@ -79,10 +87,14 @@ export class LowSpace {
     this.#deps.reserve?.keepFree?.(this.#snapshotBytes);
   }
 
+  /** Writes a snapshot of `bytes`, with the reserve's space if the disk has no other. */
+  lend(bytes: number, write: () => Promise<void>): Promise<void> {
+    return this.#deps.reserve?.lend?.(bytes, write) ?? write();
+  }
+
   /** Returns whether the failed write may succeed now. */
   spend(failure: Error): boolean {
     if (this.#deps.reserve?.spend(failure) !== true) return false;
-    this.#deps.log.warn("The disk is full. Its reserve is now in use, and as leader this node refuses publishes");
     this.#measureAt = -Infinity;
     this.#certain = 0;
     this.#deps.changed(this.#isLow = true);
@@ -99,7 +111,7 @@ export class LowSpace {
 
   /** Returns why this leader cannot propose that much, or `undefined`. It may hand over to a node that can. */
   refusalOf(asked: Demand): StoreFailed | undefined {
-    const { bytes, usesHeadroom } = asked;
+    const { bytes } = asked;
     const { raft, directory, handOver } = this.#deps;
     if (raft.role !== "leader" || (this.#ledger?.term === raft.term && COPIES * bytes < this.#certain)) {
       return undefined;
@@ -107,7 +119,7 @@ export class LowSpace {
     const demand = { ...asked, bytes: COPIES * bytes };
     this.#measure();
     const [room, peers] = [this.#roomLeft(this.#report), this.#peers()];
-    const lack = usesHeadroom ? undefined : this.#lack;
+    const lack = usesHeadroom(asked) ? undefined : this.#lack;
     if (lack === undefined && (room === undefined || fits(room, demand))) {
       return lackOn(voterWithoutRoom(peers, raft.quorum, demand));
     }
@@ -117,8 +129,8 @@ export class LowSpace {
   }
 
   /** The leader has appended messages up to `index`, and has not sent them yet. */
-  proposed(index: number, { bytes }: Demand): void {
-    this.#entries.add(index, COPIES * bytes);
+  proposed(index: number, { bytes }: Demand, operations: readonly Operation[]): void {
+    this.#entries.add(index, COPIES * bytes, operations);
     this.#certain -= COPIES * bytes;
     if (this.#certain <= 0) this.#review();
   }
@@ -126,14 +138,19 @@ export class LowSpace {
   #measure(): void {
     const { raft, directory, reserve, clock, applied, changed } = this.#deps;
     this.#lack = reserve?.restore();
-    const space = directory.space();
-    const rooms = [reserve?.room?.(), space && roomOn(space, this.#snapshotBytes)].filter((room) => room !== undefined);
+    const [space, stored] = [directory.space(), reserve?.room?.()];
+    const rooms = stored === undefined ? [] : [stored];
+    if (space !== undefined && (stored === undefined || space.device !== reserve?.device)) {
+      // A disk that has only the log keeps its reserve as free space.
+      rooms.push(roomOn(space, this.#snapshotBytes + recordReserve(diskBudget(space.size).margin)));
+    }
     const [least] = rooms.sort((one, other) => one.bytes - other.bytes);
+    const files = Math.min(...rooms.map(({ files = Infinity }) => files));
     const index = applied();
     // The leader subtracts both copies of the later entries, also of those that this log already has.
     const written = least === undefined ? 0 : directory.wal.bytesBetween(index + 1, directory.wal.lastIndex);
     const bytes = Math.min((least?.bytes ?? 0) + written, this.#lack === undefined ? Infinity : -1);
-    this.#report = least && { bytes, margin: least.margin, index };
+    this.#report = least && { ...least, bytes, files, index };
     raft.setRoom(this.#report);
     this.#measureAt = clock.now() + (least !== undefined && this.isAmple ? AMPLE_INTERVAL : MEASURE_INTERVAL);
     const wasLow = this.#isLow;
@@ -149,10 +166,10 @@ export class LowSpace {
     const peers = this.#peers();
     const spared = membersToSpare(peers, raft.quorum);
     raft.spare(spared);
-    let certain = this.#isLow ? 0 : this.#roomLeft(this.#report)?.bytes ?? Infinity;
+    let certain = this.#isLow ? 0 : certainIn(this.#roomLeft(this.#report));
     for (const { id, disk, room } of peers) {
       if (spared.includes(id)) continue;
-      certain = Math.min(certain, disk === "low" || disk === "full" ? 0 : room?.bytes ?? Infinity);
+      certain = Math.min(certain, disk === "low" || disk === "full" ? 0 : certainIn(room));
     }
     // A member that has not reported yet may do so at any moment.
     this.#certain = certain === Infinity || peers.length < raft.livePeers.length ? 0 : certain;
@@ -161,14 +178,18 @@ export class LowSpace {
   /** A new leader cannot count on a member whose room it does not know yet. */
   #peers(): MemberDisk[] {
     const known = this.#deps.raft.livePeers.filter(({ hasReportedRoom }) => hasReportedRoom);
-    return known.map(({ id, voter, state, reportedDisk: disk, room }) => {
+    return known.map(({ id, voter, state, reportedDisk: disk, room, match }) => {
+      const isBehind = match < this.#deps.applied();
       // A snapshot replaces the entries that the member lacks.
-      return { id, voter, state, disk, room: state === "snapshot" ? room : this.#roomLeft(room) };
+      return { id, voter, state, disk, isBehind, room: state === "snapshot" ? room : this.#roomLeft(room) };
     });
   }
 
   #roomLeft(report: RoomReport | undefined): Room | undefined {
-    return report && { bytes: report.bytes - this.#entries.after(report.index), margin: report.margin };
+    if (report === undefined) return undefined;
+    const { bytes, files = Infinity, index } = report;
+    const created = files < AMPLE_FILES ? this.#entries.filesAfter(index) : 0;
+    return { ...report, bytes: bytes - this.#entries.after(index), files: files - created };
   }
 
   get #entries(): SpaceLedger {
@@ -178,6 +199,10 @@ export class LowSpace {
     this.#ledger = { term, entries };
     return entries;
   }
+}
+
+function certainIn(room: Room | undefined): number {
+  return (room?.files ?? Infinity) < AMPLE_FILES ? 0 : room?.bytes ?? Infinity;
 }
 
 function lackOn(nodeId: NodeId | undefined): StoreFailed | undefined {

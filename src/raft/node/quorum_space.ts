@@ -1,5 +1,5 @@
 /** A leader's decisions about the disks of its cluster. They are pure. */
-import { type Demand, fits, isExhausted, isLow, type Room } from "../../protocol/disk_budget.ts";
+import { type Demand, fits, isLow, type Room, usesHeadroom } from "../../protocol/disk_budget.ts";
 import type { DiskState, NodeId } from "../core/mod.ts";
 
 /** A live member, as the leader knows it. */
@@ -8,6 +8,8 @@ export interface MemberDisk {
   readonly voter: boolean;
   readonly state: "probe" | "replicate" | "snapshot";
   readonly disk: DiskState;
+  /** It lacks committed entries, which a snapshot could replace. */
+  readonly isBehind: boolean;
   /** What is left once it has stored the leader's whole log. `undefined` if it reports no room, as earlier releases do. */
   readonly room: Room | undefined;
 }
@@ -29,16 +31,19 @@ export function betterLeader(peers: readonly MemberDisk[], quorum: number, deman
 }
 
 /**
- * Returns the members that get no more entries, because they could not store them and a quorum can do without them. Such a
- * member keeps the space for a compaction, and later catches up from a snapshot that omits what was removed meanwhile.
+ * Returns the members that get no more entries, because they have no room for them. Such a member keeps its reserve, and
+ * catches up from a snapshot that omits what was removed meanwhile. One that a quorum needs may go down to the lowest floor,
+ * and gets every entry that is not committed yet.
  */
 export function membersToSpare(peers: readonly MemberDisk[], quorum: number): NodeId[] {
-  const isOut = ({ room }: MemberDisk) => room !== undefined && isExhausted(room);
+  const isOut = ({ room }: MemberDisk) => room !== undefined && !fits(room, { kind: "addition", bytes: 0 });
   const able = peers.filter((peer) => peer.voter && peer.state === "replicate" && peer.disk !== "full" && !isOut(peer));
-  return 1 + able.length >= quorum ? peers.filter(isOut).map(({ id }) => id) : [];
+  const isFarOut = ({ room, isBehind }: MemberDisk) =>
+    isBehind && room !== undefined && !fits(room, { kind: "copy", bytes: 0 });
+  return peers.filter(1 + able.length >= quorum ? isOut : isFarOut).map(({ id }) => id);
 }
 
 function hasRoom({ disk, room }: MemberDisk, demand: Demand): boolean {
   if (disk === "full") return false;
-  return room === undefined ? disk !== "low" || demand.usesHeadroom : fits(room, demand);
+  return room === undefined ? disk !== "low" || usesHeadroom(demand) : fits(room, demand);
 }

@@ -162,7 +162,6 @@ export class RaftNode {
       directory,
       reserve: deps.storeReserve,
       clock,
-      log: deps.log,
       applied: () => this.#applier?.applied ?? 0,
       changed: (isLow) => this.setDisk("reserve", isLow ? "low" : "ok"),
       handOver: (to) => this.#handOver("is full", to),

@@ -209,7 +209,8 @@ export class Snapshotter {
       if (this.#deps.stopped()) return;
       // An older snapshot is dead bytes, which may take only a share of the disk.
       const keep = state.length > directory.budget.slice ? 1 : undefined;
-      await directory.snapshots.write({ mark, state }, this.#deps.pinned, this.#pause, keep);
+      const write = () => directory.snapshots.write({ mark, state }, this.#deps.pinned, this.#pause, keep);
+      await node.lowSpace.lend(state.length, write);
       // Another node's snapshot may have been installed in the meantime.
       this.#lastIndex = Math.max(this.#lastIndex, index);
       this.#retryAfter = 0;
@@ -333,6 +334,7 @@ export class Snapshotter {
       } catch (error) {
         isFull ||= (error instanceof StoreFailed || error instanceof FileFailed) && error.code === "full";
         if (!isFull) throw error;
+        node.lowSpace.spend(error as Error);
         node.setDisk("store", "full");
         transfer.discard();
         throw error;
@@ -344,10 +346,10 @@ export class Snapshotter {
 
   /** Only a lack of space or of file descriptors is worth a retry. */
   async #store(snapshot: Snapshot): Promise<void> {
-    const { directory, transfer, pinned, failed } = this.#deps;
+    const { directory, transfer, pinned, failed, node } = this.#deps;
     transfer.finish();
     try {
-      await directory.snapshots.write(snapshot, pinned, this.#pause);
+      await node.lowSpace.lend(snapshot.state.length, () => directory.snapshots.write(snapshot, pinned, this.#pause));
     } catch (error) {
       if (!isShortage(error)) failed(error);
       throw error;

@@ -40,7 +40,12 @@ function node() {
     },
     node: {
       raft,
-      lowSpace: { isAmple: true, snapshotBegun() {}, snapshotWritten() {} },
+      lowSpace: {
+        isAmple: true,
+        snapshotBegun() {},
+        snapshotWritten() {},
+        lend: (_: number, write: () => void) => write(),
+      },
       update: (run: (raft: unknown) => unknown) => run(raft),
     },
     applier: {

@@ -338,10 +338,13 @@ function writeHeartbeatReply(into: ByteWriter, message: HeartbeatReply): [] {
   into.number(message.installing);
   into.number(message.installingTerm);
   if (message.room === undefined) return [];
-  const { bytes, margin, index } = message.room;
+  const { bytes, margin, index, headroom, files = Infinity } = message.room;
   into.number(margin);
   into.number(Math.min(Math.max(0, bytes + margin), ROOM_MAX));
   into.number(index);
+  if (headroom === undefined) return [];
+  // Release 1.6.0 reads only the fields above.
+  for (const each of [-margin - bytes, headroom, files]) into.number(Math.min(Math.max(0, each), ROOM_MAX));
   return [];
 }
 
@@ -353,7 +356,9 @@ function readHeartbeatReply(r: ByteReader, header: Header, end: number): Message
   const reply = { kind: "heartbeat reply", ...header, ...fields, installing, installingTerm } as const;
   if (r.at >= end) return reply;
   const margin = r.number();
-  return { ...reply, room: { bytes: r.number() - margin, margin, index: r.number() } };
+  const room = { bytes: r.number() - margin, margin, index: r.number() };
+  if (r.at >= end) return { ...reply, room };
+  return { ...reply, room: { ...room, bytes: room.bytes - r.number(), headroom: r.number(), files: r.number() } };
 }
 
 function disk(reader: ByteReader): (typeof DISKS)[number] {

@@ -160,6 +160,9 @@ Deno.test("a heartbeat reply reports its room within limits", () => {
     const sent = { kind: "heartbeat reply", ...header, ...fields, room: { bytes, margin: 100, index: 7 } } as const;
     const { message } = decodeMessage(encodeMessage(sent, envelope), "test");
     assert.deepEqual(message, { ...sent, room: { ...sent.room, bytes: received } });
+    const room = { ...sent.room, headroom: 150, files: 3 };
+    const whole = decodeMessage(encodeMessage({ ...sent, room }, envelope), "test").message;
+    assert.deepEqual(whole, { ...sent, room: { ...room, bytes: Math.min(bytes, received) } });
   }
 });
 

@@ -126,7 +126,7 @@ class Batch {
   get publishes(): Publish[] {
     const { channel } = this;
     return this.#groups.map(({ time, parts }) => {
-      return { kind: "publish", channel, time, messages: packStored(parts), usesHeadroom: true };
+      return { kind: "publish", channel, time, messages: packStored(parts), writeClass: "removal" };
     });
   }
 }

@@ -323,7 +323,7 @@ export class SessionLog {
       channel,
       time: this.#deps.clock.wall(),
       messages,
-      usesHeadroom: true,
+      writeClass: "removal",
     });
     const { last, size } = this.#expected;
     if (outcome.kind !== "published" || outcome.first !== last + 1 || outcome.count !== messages.count) {

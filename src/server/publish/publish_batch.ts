@@ -4,7 +4,6 @@
  */
 import type { Inbound } from "../../ports/message_bus.ts";
 import { sameBytes } from "../../protocol/bytes/bytes.ts";
-import type { Deletion } from "../../protocol/disk_budget.ts";
 import { MessagePacker } from "../../protocol/operations/message_packer.ts";
 import {
   type CreateChannel,
@@ -12,6 +11,7 @@ import {
   messageKind,
   type Operation,
   type PackedMessages,
+  type Publish,
 } from "../../protocol/operations/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
 import type { PubMsgOffsets } from "../../protocol/messages/publish_request.ts";
@@ -43,7 +43,7 @@ export class PublishBatch {
   /** The monotonic arrival time of the first message. */
   began: Millis = 0;
   /** Set if its only message is a deletion that a full disk admits. */
-  headroom: Deletion | undefined;
+  deletion: Pick<Publish, "writeClass"> | undefined;
 
   /** `capacity` is the maximum number of messages, up to 65,535. */
   constructor(readonly capacity: number) {
@@ -129,7 +129,7 @@ export class PublishBatch {
       const first = before(channel);
       // A JetStream publish must not recreate the channel of a stream that was deleted while it waited.
       if (first !== undefined && hasStanMessage(messages)) operations.push(first);
-      const publish = { kind: "publish", channel, time, messages, ...this.headroom } as const;
+      const publish = { kind: "publish", channel, time, messages, ...this.deletion } as const;
       const operation = this.#conditional.has(place) ? { ...publish, conditional: true } : publish;
       this.#publishAt[place] = operations.push(operation) - 1;
     });
@@ -148,7 +148,7 @@ export class PublishBatch {
     this.#packer.reset();
     this.#placeOf.clear();
     this.#conditional.clear();
-    this.headroom = undefined;
+    this.deletion = undefined;
     this.plainCount = this.plainBytes.length = 0;
     this.channels.length = 0;
   }

@@ -231,7 +231,7 @@ export class Publisher {
     if (hasSpace) return this.handlePlain(channel, subject, message, true);
     this.flush();
     if (this.#waitingBytes > this.#allowance.most) return false;
-    this.#queue.batchFor(channel, false).headroom = { usesHeadroom: true, freesNothing };
+    this.#queue.batchFor(channel, false).deletion = { writeClass: freesNothing ? "addition" : "removal" };
     const isQueued = this.handlePlain(channel, subject, message, true);
     this.flush();
     return isQueued;

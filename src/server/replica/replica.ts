@@ -69,7 +69,6 @@ export class Replica implements ReplicaPort {
   readonly #health: Health | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly #unverified = new Set<string>();
-  readonly #overdraft = { bytes: 0 };
   /** The incarnations of the channels of a state that is being restored. */
   #restoring: ReadonlyMap<string, number> | undefined;
 
@@ -263,7 +262,6 @@ export class Replica implements ReplicaPort {
       outdated: (name: string) => this.#isOutdated(name, incarnations),
       certain: (name: string) => this.#lastOf(name),
       unverified: this.#unverified,
-      overdraft: this.#overdraft,
     };
     try {
       const pauses = new Pauses(this.#clock);
@@ -273,7 +271,6 @@ export class Replica implements ReplicaPort {
       if (isLater(done)) await done;
       for (const messages of recentPublishes(decoded)) this.#recent?.add(messages, this.#clock.now());
       this.#unverified.clear();
-      this.#overdraft.bytes = 0;
       this.#restoring = undefined;
     } finally {
       await runInSlices(this.#applying.limitAll(), this.#clock);

@@ -5,9 +5,9 @@
  * 2. Records are written after they are applied. The store keeps them in order, and they are flushed again until it takes
  *    them. Meanwhile their channel is stalled.
  * 3. A stalled channel refuses what would add to it. It admits acks and removals, whose replies wait for their records.
- * 4. A commit whose messages do not fit above the disk's headroom is refused as a whole (`protocol/disk_budget.ts`).
- * 5. The first record that finds the disk full even so spends the store's reserve. Publishes are refused until the reserve is
- *    restored, so that its space is left to the records.
+ * 4. A commit that does not fit above the floor of its class is refused as a whole (`protocol/disk_budget.ts`).
+ * 5. A record that finds the disk full even so spends a part of the store's reserve. Publishes are refused until the reserve
+ *    is restored, so that its space is left to the records.
  *
  * A cluster's node has its records in the Raft log. It must apply what is committed, so it retries a refused write of
  * messages until that succeeds, and its leader applies rules 4 and 5 before it proposes (`raft/node/low_space.ts`).
@@ -109,7 +109,7 @@ export class WritePolicy {
 
   /** Returns why the channel may not take messages of this size now, or `undefined`. */
   refusalToGrow(channel: string, bytes = 0): StoreFailed | undefined {
-    return this.stallOf(channel) ?? this.#refusalOfSpace({ bytes, usesHeadroom: false });
+    return this.stallOf(channel) ?? this.#refusalOfSpace({ kind: "message", bytes });
   }
 
   #refusalOfSpace(demand: Demand): StoreFailed | undefined {
@@ -192,7 +192,8 @@ export class WritePolicy {
     const failed = (error: unknown) => {
       if (this.#forgotten.has(source)) return;
       if (!(error instanceof StoreFailed) || isFatal(error)) throw error;
-      return this.#spendReserve(error) ? this.#flushSource(source, unflushed) : this.#stall(source, unflushed, error);
+      if (this.#deps.reserve?.spend(error) === true) return this.#flushSource(source, unflushed);
+      this.#stall(source, unflushed, error);
     };
     let flushed: Awaitable<void>;
     try {
@@ -203,14 +204,6 @@ export class WritePolicy {
     return isLater(flushed)
       ? flushed.then(() => this.#flushed(source, unflushed), failed)
       : this.#flushed(source, unflushed);
-  }
-
-  #spendReserve(failure: StoreFailed): boolean {
-    if (this.#deps.reserve?.spend(failure) !== true) return false;
-    this.#deps.log.warn(
-      "The disk is full. Its reserve now records acks, purges and deletions, and publishes are refused until space is free",
-    );
-    return true;
   }
 
   #stall(source: RecordSource, { records, followUps }: Unflushed, failure: StoreFailed): void {

@@ -37,11 +37,17 @@ export interface FileContext {
   readonly blockPool: BlockPool;
   readonly budget: DiskBudget;
   /** The message logs with appends that are not flushed. */
-  readonly unflushed: Set<{ readonly unflushed: Offset }>;
+  readonly unflushed: Set<{ readonly unflushed: Offset; readonly makesFiles: boolean }>;
   /** The disk was almost full at its last measurement, so files are not preallocated. */
   isLowOnSpace: boolean;
-  /** Returns whether this many bytes are free on the disk, after spending the reserve if that is needed. */
-  makeFree(bytes: number): boolean;
+  /** No slice has more bytes. */
+  largestSlice: number;
+  /** Provides the space for the steps that free space: see `space_reserve.ts`. */
+  reserve: {
+    readonly available: number;
+    lend(bytes: number, step: () => Promise<void>): Promise<void>;
+    spend(failure: Error): boolean;
+  };
   /** Wall time, refreshed about once per second. Used for the age of slices. */
   tick: Nanos;
   /** What recovery evicts by age. */

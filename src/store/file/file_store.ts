@@ -95,7 +95,7 @@ class FileStore implements Store {
     this.reserve = context.options.reserveBytes === 0 ? undefined : new FileReserve(context, () => {
       for (const { messages } of this.#channels.values()) while (messages.removeEvicted());
     });
-    context.makeFree = (bytes) => this.reserve?.makeFree(bytes) ?? true;
+    context.reserve = this.reserve ?? context.reserve;
     this.#directories = new ChannelDirectories(context.ports.files, context.options.directory);
   }
 
@@ -131,8 +131,7 @@ class FileStore implements Store {
     this.#needLock();
     const { ports: { files, log }, options } = this.#context;
     if (!this.#marked) {
-      // Recovery may have to create files.
-      this.#context.makeFree(0);
+      this.reserve?.open();
       await this.#replayLog();
       this.#guard(() => finishDeletions(files, options.directory));
       this.#guard(() => moveNestedChannels(files, options.directory, log));
@@ -327,6 +326,8 @@ class FileStore implements Store {
     this.#context.tick = this.#context.ports.clock.wall();
     this.#context.wal?.maintain(now);
     this.#context.blockPool.maintain();
+    const slices = this.#channels.values().map(({ messages }) => messages.largestSlice);
+    this.#context.largestSlice = slices.reduce((largest, bytes) => Math.max(largest, bytes), 0);
     const pauses = new Pauses(this.#context.ports.clock);
     for (const channel of [...this.#channels.values()]) {
       if (pauses.isDue) await pauses.pause();

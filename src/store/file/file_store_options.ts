@@ -28,7 +28,7 @@ export interface FileStoreOptions {
    * `sync`, and a cluster node has its Raft log instead.
    */
   readonly walSegmentSize: number;
-  /** The disk space that is set aside for the records of acks, purges and deletions; 0: none. */
+  /** The part of the reserve that is for the records of acks, purges and deletions; 0: no reserve at all. */
   readonly reserveBytes: number;
   /** A slice is closed at this many messages; 0: no such limit. With all three 0 the channel's limits decide. */
   readonly sliceMaxMessages: number;

@@ -1,89 +1,160 @@
 /**
- * Measures the store's disk and admits messages into it. A file that only takes up space protects a part of the headroom
- * from other programs, and is removed when the disk is full.
+ * Measures the store's disk, admits writes into it, and holds its reserve against other programs.
+ *
+ * Invariant: the reserve covers the largest step that frees space. It has the bytes of the largest slice, whichever release
+ * wrote it, those of a cluster node's next snapshot, and a part for records. Only what a write lacks is released, because
+ * another program may take the rest.
  */
-import { FileFailed, type Files } from "../../ports/files.ts";
+import { type DiskSpace, FileFailed } from "../../ports/files.ts";
 import { type SpaceReserve, StoreFailed } from "../../ports/store.ts";
-import { type Demand, diskBudget, fits, isLow, type Room, roomOn } from "../../protocol/disk_budget.ts";
-import type { Millis, Offset } from "../../protocol/units.ts";
-import { type FileContext, join } from "./context.ts";
-import { fileSize } from "../../ports/whole_file.ts";
+import {
+  type Demand,
+  diskBudget,
+  fits,
+  isLow,
+  recordReserve,
+  RESERVED_FILES,
+  type Room,
+  roomOn,
+  usesHeadroom,
+} from "../../protocol/disk_budget.ts";
+import type { Millis } from "../../protocol/units.ts";
+import type { FileContext } from "./context.ts";
+import { ReserveFiles } from "./reserve_files.ts";
 
-const NAME = ".reserve";
-const WRITE_BYTES = 128 * 1024, RANDOM_BYTES = 64 * 1024;
 /** A quota can refuse the space that the disk reports as free. The next attempt then waits this long. */
-const RETRY_DELAY: Millis = 1_000;
+const RETRY_DELAY: Millis = 5_000;
 /** Admission relies on a measurement for this long, unless the space is low. */
 const MEASUREMENT_LIFETIME: Millis = 100;
+/** Slices come and go, so a reserve that is too large stays for this long. That spares a flash disk its rewriting. */
+const SURPLUS_LIFETIME: Millis = 600_000;
 /** A shortage is over once the room has been this many margins for this long, so that it is logged once. */
 const RECOVERED_MARGINS = 4, RECOVERED_TIME: Millis = 10_000;
-/** What a write may need beyond its bytes, for whole blocks and new files. */
-const ALLOCATION_SLACK = 64 * 1024;
+/** What a write may need beyond its bytes, for whole blocks. */
+const ALLOCATION_SLACK = 32 * 1024;
+/** A compaction creates a slice, `.sparse` and `.first`. */
+const STEP_FILES = 4;
+/** The reserve grows by at most this much in one blocking step. */
+const GROWTH_MAX = 72 * 1024 * 1024;
+/** A larger slice is not covered, because the rest of the disk could then not hold live data of half its size. */
+const SLICE_SHARE_MAX = 1 / 4;
+const UNLIMITED: DiskSpace = { free: Infinity, size: 0 };
 
 export class FileReserve implements SpaceReserve {
+  device: number | undefined;
   readonly #context: FileContext;
-  readonly #path: string;
+  readonly #held: ReserveFiles;
   readonly #reclaim: () => void;
-  #isWhole = false;
-  #failedAt: Millis = -Infinity;
+  /** The bytes that the reserve should have, as of the last measurement. */
+  #size = 0;
   #keptFree = 0;
+  /** The bytes of the steps in progress. */
+  #lent = 0;
+  /** A write has found the disk full, and the reserve has not been whole since. */
+  #isSpent = false;
+  #failedAt: Millis = -Infinity;
+  #neededAt: Millis | undefined;
   /** The last measurement, less what was admitted since. */
   #left: Room | undefined;
   #measuredAt: Millis = -Infinity;
-  #isShort = false;
+  /** The warnings of the present shortage. */
+  readonly #warnings = new Set<string>();
   #tightAt: Millis = -Infinity;
 
   /** `reclaim` removes the files that the store no longer needs. */
   constructor(context: FileContext, reclaim: () => void) {
     this.#context = context;
-    this.#path = join(context.options.directory, NAME);
+    this.#held = new ReserveFiles(context.options.directory, context.ports);
     this.#reclaim = reclaim;
   }
 
-  spend(failure: Error): boolean {
-    return isDiskFull(failure) && this.#release();
+  /** Takes over the reserve of the last run, and releases what a start has to write. */
+  open(): void {
+    this.#held.examine();
+    this.#makeFree(this.#forRecords, 2 * STEP_FILES);
   }
 
-  /** Returns whether `bytes` are free, and removes the file if that is what it takes. */
-  makeFree(bytes: number): boolean {
-    const { ports: { files }, options: { directory } } = this.#context;
-    const lacking = bytes + ALLOCATION_SLACK - (files.space?.(directory)?.free ?? Infinity);
-    return lacking <= 0 || (lacking <= this.#held() && this.#release());
+  /** The most that {@link lend} can provide. */
+  get available(): number {
+    return this.#space().free + this.#held.bytes - ALLOCATION_SLACK;
+  }
+
+  /** The size of the failed write is unknown, so each call doubles the free space. Under a quota that releases all. */
+  spend(failure: Error): boolean {
+    if (!isDiskFull(failure)) return false;
+    this.#held.examine();
+    const { free, freeFiles = Infinity } = this.#space();
+    if (freeFiles < STEP_FILES && this.#held.releaseFiles(STEP_FILES)) return true;
+    if (!this.#held.releaseBytes(free + ALLOCATION_SLACK)) return this.#held.releaseFiles(STEP_FILES);
+    this.#warn("is full. Its reserve is now in use for acks, purges and deletions");
+    return this.#isSpent = true;
+  }
+
+  async lend(bytes: number, step: () => Promise<void>): Promise<void> {
+    // Records go on during the step.
+    this.#makeFree(bytes + this.#forRecords, STEP_FILES);
+    this.#lent += bytes;
+    try {
+      await step();
+    } finally {
+      this.#lent -= bytes;
+    }
+  }
+
+  get #forRecords(): number {
+    return Math.floor(recordReserve(this.#context.budget.margin) / 8);
+  }
+
+  /** Releases what the disk lacks for a write. */
+  #makeFree(bytes: number, files: number): void {
+    const { free, freeFiles = Infinity } = this.#space();
+    this.#held.releaseBytes(bytes + this.#lent + this.#unflushed().bytes + ALLOCATION_SLACK - free);
+    this.#held.releaseFiles(files - freeFiles);
   }
 
   restore(): StoreFailed | undefined {
-    if (this.#isWhole) return undefined;
-    const { ports: { files, clock }, options: { directory } } = this.#context;
-    if (clock.now() < this.#failedAt + RETRY_DELAY) return this.#lack();
-    try {
-      const hasSpace = () => (this.room()?.bytes ?? 0) >= 0;
-      const size = this.#sizeOn(files.space?.(directory)?.size ?? 0);
-      const held = sizeOf(files, this.#path);
-      if (held < size) {
-        if (!hasSpace()) this.#reclaim();
-        if (!hasSpace()) return this.#lack();
-        this.#fill(held, size);
-      }
-    } catch (error) {
-      if (!(error instanceof FileFailed)) throw error;
-      // Any other failure says nothing about the space, and the store's own writes will report it.
-      if (error.code !== "full") return undefined;
-      this.#failedAt = clock.now();
-      this.#remove();
-      return this.#lack();
+    const [now, held] = [this.#context.ports.clock.now(), this.#held];
+    if (now >= this.#measuredAt + MEASUREMENT_LIFETIME) this.room();
+    if (held.bytes <= this.#size) this.#neededAt = now;
+    else if (this.#context.isLowOnSpace || now >= (this.#neededAt ??= now) + SURPLUS_LIFETIME) {
+      held.releaseBytes(held.bytes - this.#size);
+      this.room();
     }
-    this.#isWhole = true;
-    return undefined;
+    const isShort = held.bytes < this.#size || (this.#size > 0 && held.files < RESERVED_FILES);
+    if (isShort && now >= this.#failedAt + RETRY_DELAY) this.#grow();
+    this.#isSpent &&= held.bytes < this.#size;
+    return this.#isSpent ? this.#lack() : undefined;
+  }
+
+  /** Leaves the headroom, and the space of the steps in progress. */
+  #grow(): void {
+    if (this.#context.isLowOnSpace) this.#reclaim();
+    const { free, size, freeFiles = Infinity } = this.#space();
+    const unused = free - diskBudget(size).margin - this.#lent - this.#unflushed().bytes;
+    try {
+      this.#held.addBytes(Math.min(this.#size - this.#held.bytes, unused, GROWTH_MAX));
+      this.#held.addFiles(freeFiles - 2 * STEP_FILES);
+    } catch (error) {
+      // Any other failure says nothing about the space, and the store's own writes will report it.
+      if (!(error instanceof FileFailed)) throw error;
+      this.#failedAt = this.#context.ports.clock.now();
+      this.spend(error);
+    }
   }
 
   room(): Room | undefined {
-    const { ports: { files, clock }, options: { directory }, unflushed } = this.#context;
-    const space = files.space?.(directory);
+    const { ports: { clock }, options, largestSlice } = this.#context;
+    const [space, unflushed] = [this.#space(), this.#unflushed()];
     this.#measuredAt = clock.now();
-    if (space === undefined) return this.#left = undefined;
-    let owed = this.#keptFree + (this.#isWhole ? 0 : Math.max(0, this.#sizeOn(space.size) - this.#held()));
-    for (const log of unflushed) owed += log.unflushed;
-    const room = roomOn(space, owed);
+    this.device = space.device;
+    if (space === UNLIMITED) return this.#left = undefined;
+    const records = Math.min(options.reserveBytes, recordReserve(diskBudget(space.size).margin));
+    const slice = Math.min(largestSlice, Math.floor(SLICE_SHARE_MAX * space.size));
+    this.#size = space.size === 0 ? 0 : records + slice + this.#keptFree;
+    const owed = Math.max(0, this.#size - this.#held.bytes) + unflushed.bytes;
+    const { bytes, margin, headroom = 0, files = Infinity } = roomOn(space, owed, slice);
+    // A step in progress writes into its own part of the reserve, which must not count against the others.
+    const room = { bytes, margin, headroom: headroom + this.#lent, files: files + this.#held.files - unflushed.files };
     this.#context.isLowOnSpace = isLow(room);
     this.#report(room);
     return this.#left = room;
@@ -94,84 +165,57 @@ export class FileReserve implements SpaceReserve {
   }
 
   refusalOf(demand: Demand): StoreFailed | undefined {
-    const lack = demand.usesHeadroom ? undefined : this.restore();
-    if (lack !== undefined) return lack;
     const left = this.#left;
     const isRecent = this.#context.ports.clock.now() < this.#measuredAt + MEASUREMENT_LIFETIME;
-    const room = isRecent && (left === undefined || (!isLow(left) && fits(left, demand))) ? left : this.room();
+    if (isRecent && !this.#isSpent && (left === undefined || (!isLow(left) && fits(left, demand)))) return undefined;
+    const [lack, room] = [this.restore(), this.room()];
+    if (lack !== undefined && !usesHeadroom(demand)) return lack;
     return room === undefined || fits(room, demand) ? undefined : this.#lack();
   }
 
-  take({ bytes }: Demand): void {
-    if (this.#left === undefined) return;
-    this.#left = { bytes: this.#left.bytes - bytes, margin: this.#left.margin };
-    if (this.#left.bytes < 0) this.makeFree(bytes);
+  take({ bytes, files = 0 }: Demand): void {
+    const left = this.#left;
+    if (left === undefined) return;
+    this.#left = { ...left, bytes: left.bytes - bytes, files: (left.files ?? Infinity) - files };
+    if (isLow(this.#left)) this.#makeFree(bytes, files);
+  }
+
+  #space(): DiskSpace {
+    return this.#context.ports.files.space?.(this.#context.options.directory) ?? UNLIMITED;
+  }
+
+  #unflushed(): { bytes: number; files: number } {
+    let bytes = 0, files = 0;
+    for (const log of this.#context.unflushed) {
+      bytes += log.unflushed;
+      if (log.makesFiles) files += 2;
+    }
+    return { bytes, files };
   }
 
   #report(room: Room): void {
-    const { ports: { log, clock }, options: { directory } } = this.#context;
-    if (room.bytes < RECOVERED_MARGINS * room.margin) this.#tightAt = clock.now();
-    if (this.#isShort ? clock.now() < this.#tightAt + RECOVERED_TIME : !isLow(room)) return;
-    this.#isShort = !this.#isShort;
-    if (!this.#isShort) return log.notice(`The disk of ${directory} has enough free space again`);
-    log.warn(
-      `The disk of ${directory} is almost full. Publishes that do not fit are refused until acks, purges or deletions free space`,
-    );
+    const { ports: { log, clock }, options: { directory }, isLowOnSpace } = this.#context;
+    if (isLowOnSpace || this.#isSpent || room.bytes < RECOVERED_MARGINS * room.margin) this.#tightAt = clock.now();
+    if (isLowOnSpace) {
+      const state = isLow({ ...room, files: Infinity }) ? "is almost full" : "has almost no inodes left";
+      this.#warn(`${state}. Publishes that do not fit are refused until acks, purges or deletions free space`);
+    } else if (this.#warnings.size > 0 && clock.now() >= this.#tightAt + RECOVERED_TIME) {
+      this.#warnings.clear();
+      log.notice(`The disk of ${directory} has enough free space again`);
+    }
+  }
+
+  #warn(text: string): void {
+    const { ports: { log }, options: { directory } } = this.#context;
+    if (!this.#warnings.has(text)) log.warn(`The disk of ${directory} ${text}`);
+    this.#warnings.add(text);
   }
 
   #lack(): StoreFailed {
     return new StoreFailed("full", `no space left on the disk of ${this.#context.options.directory}`);
   }
-
-  #sizeOn(diskSize: number): number {
-    return diskSize === 0 ? 0 : Math.min(this.#context.options.reserveBytes, diskBudget(diskSize).storeReserve);
-  }
-
-  /** A file that cannot be examined counts as absent, which only refuses earlier. */
-  #held(): Offset {
-    try {
-      return sizeOf(this.#context.ports.files, this.#path);
-    } catch (error) {
-      if (!(error instanceof FileFailed)) throw error;
-      return 0;
-    }
-  }
-
-  #release(): boolean {
-    if (!this.#context.ports.files.exists(this.#path)) return false;
-    this.#isWhole = false;
-    return this.#remove();
-  }
-
-  /** The bytes are random, so that a file system that compresses has to allocate them. */
-  #fill(from: Offset, to: Offset): void {
-    const { files, random } = this.#context.ports;
-    const bytes = new Uint8Array(WRITE_BYTES);
-    for (let at = 0; at < bytes.length; at += RANDOM_BYTES) random.fill(bytes.subarray(at, at + RANDOM_BYTES));
-    const file = files.open(this.#path, { mode: "create" });
-    try {
-      for (let at = from; at < to; at += bytes.length) file.writeAt(bytes.subarray(0, to - at), at);
-    } finally {
-      file.close();
-    }
-  }
-
-  #remove(): boolean {
-    try {
-      this.#context.ports.files.remove(this.#path);
-      return true;
-    } catch (error) {
-      if (!(error instanceof FileFailed)) throw error;
-      this.#context.ports.log.error(`The reserved disk space cannot be released: ${error.message}`);
-      return false;
-    }
-  }
 }
 
 function isDiskFull(error: unknown): boolean {
   return error instanceof FileFailed ? error.code === "full" : error instanceof Error && isDiskFull(error.cause);
-}
-
-function sizeOf(files: Files, path: string): Offset {
-  return files.exists(path) ? fileSize(files, path) : 0;
 }

@@ -196,9 +196,11 @@ class SystemFiles implements Files {
 
   space(path: string): DiskSpace | undefined {
     try {
-      const { bavail, blocks, bfree, bsize } = nodeFs().statfsSync(path);
+      const { bavail, blocks, bfree, bsize, files, ffree } = nodeFs().statfsSync(path);
       // The blocks that are reserved for root do not count.
-      return { free: bavail * bsize, size: (blocks - bfree + bavail) * bsize };
+      const bytes = { free: bavail * bsize, size: (blocks - bfree + bavail) * bsize };
+      // A file system without a table of inodes reports none, or -1.
+      return { ...bytes, device: nodeFs().statSync(path).dev, ...(files > 0 && ffree >= 0 && { freeFiles: ffree }) };
     } catch {
       return undefined;
     }

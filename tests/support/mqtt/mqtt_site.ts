@@ -214,6 +214,7 @@ export class SiteNode {
     this.#sockets?.kill();
     this.files = isPowerLoss ? files.afterCrash(randomSurvival(random)) : files.afterKill();
     this.files.capacity = files.capacity;
+    this.files.fileLimit = files.fileLimit;
     files.switchOff();
   }
 

@@ -53,6 +53,8 @@ export class MemoryFiles implements Files {
   readonly sealed = new Set<string>();
   /** The total size that files may have. A write beyond it fills the free space and then fails with `full`. */
   capacity = Infinity;
+  /** The number of files and directories that fit. */
+  fileLimit = Infinity;
   /** Whether {@link space} reports a finite capacity, so that a store sets a reserve aside. */
   reportsSpace = false;
   /** Until {@link settle}, syncs succeed but do not protect the data from a power loss. */
@@ -142,6 +144,7 @@ export class MemoryFiles implements Files {
     if (node === undefined) {
       if (!mayCreate) throw missing("open", path);
       this.#mustBeUnsealed("open", path);
+      this.#mustHaveInode("open", path);
       node = new DiskFile();
       DiskDirectory.edit([{ directory, name, node }]);
     } else if (options.mode === "new") {
@@ -166,7 +169,19 @@ export class MemoryFiles implements Files {
   }
 
   space(): DiskSpace | undefined {
-    return this.reportsSpace ? { free: Math.max(0, this.capacity - this.#used), size: this.capacity } : undefined;
+    if (!this.reportsSpace) return undefined;
+    const bytes = { free: Math.max(0, this.capacity - this.#used), size: this.capacity };
+    return this.fileLimit === Infinity ? bytes : { ...bytes, freeFiles: Math.max(0, this.fileLimit - this.fileCount) };
+  }
+
+  /** The number of files and directories. */
+  get fileCount(): number {
+    return nodesIn(this.#root);
+  }
+
+  #mustHaveInode(action: string, path: string): void {
+    if (this.fileLimit === Infinity || this.fileCount < this.fileLimit) return;
+    throw new FileFailed("full", path, `cannot ${action} ${path}: no space left`);
   }
 
   isWritable(path: string): boolean {
@@ -188,6 +203,7 @@ export class MemoryFiles implements Files {
       }
       if (next === undefined) {
         this.#mustBeUnsealed("make directory", path);
+        this.#mustHaveInode("make directory", path);
         next = new DiskDirectory();
         DiskDirectory.edit([{ directory, name, node: next }]);
       }
@@ -479,6 +495,12 @@ function bytesIn(node: DiskNode): number {
   let sum = 0;
   for (const inner of node.entries.values()) sum += bytesIn(inner);
   return sum;
+}
+
+function nodesIn(node: DiskNode): number {
+  let count = 1;
+  if (node instanceof DiskDirectory) { for (const inner of node.entries.values()) count += nodesIn(inner); }
+  return count;
 }
 
 function byBytes(a: string, b: string): number {

@@ -160,7 +160,7 @@ export class MessageExpirer {
     const messages = { count, bytes: bytes.slice(), bounds: bounds.slice() };
     const { name } = channel;
     return {
-      markers: { kind: "publish", channel: name, time, messages, conditional: true, usesHeadroom: true },
+      markers: { kind: "publish", channel: name, time, messages, conditional: true, writeClass: "removal" },
       putOff,
     };
   }

@@ -1,7 +1,6 @@
 /** Brings the message store up to a snapshot's state, with messages fetched from other nodes. */
 import type { MessageSink, MessageSource } from "../../../ports/journal.ts";
 import { type MessageLog, StoreFailed } from "../../../ports/store.ts";
-import { isExhausted } from "../../../protocol/disk_budget.ts";
 import { wantsCompression } from "../../../protocol/jetstream/core.ts";
 import { UNLIMITED } from "../../../protocol/limits.ts";
 import type { Sequence } from "../../../protocol/units.ts";
@@ -22,16 +21,6 @@ export interface StoredChannelStatus {
   certain(channel: string): Sequence | undefined;
   /** The channels whose messages after `certain` are unverified. A channel is removed once it has been checked. */
   readonly unverified: Set<string>;
-  /** Outlasts a failed attempt. */
-  readonly overdraft: Overdraft;
-}
-
-/**
- * The bytes that a restore has written into the space for a compaction. A leader admits small writes there, so a node with
- * an equal disk must be able to take them too: a quorum may need it for the purge.
- */
-export interface Overdraft {
-  bytes: number;
 }
 
 /**
@@ -70,7 +59,7 @@ export async function restoreMessages(
       channel.streams.some(({ metadata }) => wantsCompression(JSON.parse(metadata), true)),
     );
     await checkBeginning(channel, source, recorder);
-    await fill(channel, source, recorder, status.overdraft, pause);
+    await fill(channel, source, recorder, pause);
     recorder.evictBefore(channel.name, beginning(channel));
   }
 }
@@ -140,15 +129,13 @@ async function fill(
   channel: ChannelSnapshot,
   source: MessageSource,
   recorder: Recorder,
-  overdraft: Overdraft,
   pause: () => Promise<void>,
 ): Promise<void> {
   const { messages } = recorder.channels.get(channel.name)!;
   if (messages.last >= channel.last) return;
   const from = Math.max(messages.last + 1, beginning(channel), 1);
   if (from > messages.last + 1) await messages.empty(from);
-  const sink = sinkInto(messages, recorder, overdraft);
-  await sink.room?.();
+  const sink = sinkInto(messages, recorder);
   let next = from;
   for (const range of removedRanges(channel, from, SKIPPED_MIN)) {
     if (messages.skipRemoved === undefined) break;
@@ -172,18 +159,14 @@ async function fill(
 function sinkInto(
   messages: MessageLog,
   { reserve }: Recorder,
-  overdraft: Overdraft,
 ): MessageSink & { resumesAt: Sequence } {
   let unwritten = 0;
-  /** The limit on the overdraft; `undefined` while the disk is not exhausted. */
-  let allowance: number | undefined;
   return {
     resumesAt: 0,
     take(sequence, buffer, start, end) {
-      if (allowance !== undefined) {
-        if (overdraft.bytes + end - start > allowance) throw new StoreFailed("full", "no space left for its messages");
-        overdraft.bytes += end - start;
-      }
+      const demand = { kind: "copy", bytes: end - start } as const;
+      if (reserve?.refusalOf?.(demand) !== undefined) throw new StoreFailed("full", "no space left for its messages");
+      reserve?.take?.(demand);
       if (sequence > messages.last + 1 && sequence !== this.resumesAt) messages.skipTo(sequence);
       const { timestamp, fieldsStart, fieldsEnd } = splitStored(buffer, start, end);
       messages.append(sequence, timestamp, buffer, fieldsStart, fieldsEnd);
@@ -191,9 +174,6 @@ function sinkInto(
     },
     expired: (before) => messages.empty(before),
     room() {
-      // Most of the space for a compaction stays free, so that a later snapshot can make room.
-      const room = reserve?.room?.();
-      allowance = room !== undefined && isExhausted(room) ? room.margin / 4 : undefined;
       if (unwritten < UNWRITTEN_BYTES) return;
       unwritten = 0;
       return messages.flush();

@@ -1,7 +1,8 @@
 /** Messages that a snapshot names and the store lacks. */
 import assert from "node:assert/strict";
+import { type ChannelLimits, type SpaceReserve, StoreFailed } from "../../../ports/store.ts";
+import { fits } from "../../../protocol/disk_budget.ts";
 import type { MessageSink, MessageSource } from "../../../ports/journal.ts";
-import type { ChannelLimits } from "../../../ports/store.ts";
 import { MsgProto } from "../../../protocol/messages/client_messages.ts";
 import type { ChannelSnapshot } from "../../../streaming/mod.ts";
 import type { Recorder } from "../recorder.ts";
@@ -70,8 +71,7 @@ function stored(sequence: number): Uint8Array {
 /** A recorder of channels that keep texts. */
 class Channels {
   readonly deleted: string[] = [];
-  readonly overdraft = { bytes: 0 };
-  reserve: { room(): { bytes: number; margin: number } } | undefined;
+  reserve: Pick<SpaceReserve, "refusalOf" | "take"> | undefined;
   /** The last committed sequence of each channel that this node knows. */
   readonly certain = new Map<string, number>([["gone", 2]]);
   readonly channels = new Map<string, { messages: Log }>();
@@ -110,7 +110,6 @@ class Channels {
       outdated: (name: string) => outdated.includes(name),
       certain: (name: string) => this.certain.get(name),
       unverified,
-      overdraft: this.overdraft,
     };
     return restoreMessages(
       snapshots.map((each) => ({ streams: [], ...each })) as ChannelSnapshot[],
@@ -319,9 +318,14 @@ Deno.test("an unknown channel is left alone, because the log may still create it
   assert.equal(channels.channels.get("later")!.messages.last, 2);
 });
 
-Deno.test("an exhausted disk takes a quarter of a margin of messages, however often the restore is repeated", async () => {
+Deno.test("a full disk takes messages down to the floor of copies, however often the restore is repeated", async () => {
   const channels = new Channels();
-  channels.reserve = { room: () => ({ bytes: -1_000, margin: 400 }) };
+  // Three quarters of the 800 bytes for records may be used, and 500 are.
+  const room = { bytes: -900, margin: 400, headroom: 400 };
+  channels.reserve = {
+    refusalOf: (demand) => fits(room, demand) ? undefined : new StoreFailed("full", "full"),
+    take: ({ bytes }) => room.bytes -= bytes,
+  };
   const source = {
     agrees: () => Promise.resolve(true),
     async fetch(_channel: string, _incarnation: number, from: number, to: number, sink: MessageSink) {

@@ -37,7 +37,6 @@ Deno.test("long runs of removed messages are not fetched, and the store does not
     outdated: () => false,
     certain: () => undefined,
     unverified: new Set<string>(),
-    overdraft: { bytes: 0 },
   };
   await restoreMessages(decodeSnapshot(driver.machine.snapshot()).channels, status, source, recorder);
   assert.deepEqual(fetched, [[1, 3], [5_000_000, 5_000_000], [9_000_000, 9_000_000]]);

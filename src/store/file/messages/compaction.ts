@@ -48,6 +48,19 @@ export interface CompactedLog {
   replace(slices: readonly Slice[], merged: Slice): void;
 }
 
+/** The bytes that a merged slice has: its live records, and its first and last one if they are dead. */
+interface Kept {
+  readonly first: number;
+  readonly live: number;
+  readonly last: number;
+}
+
+const NOTHING_KEPT: Kept = { first: 0, live: 0, last: 0 };
+
+function sizeOf({ first, live, last }: Kept): number {
+  return first + live + last;
+}
+
 export class Compaction {
   readonly #log: CompactedLog;
   readonly #request: CompactionRequest;
@@ -64,45 +77,48 @@ export class Compaction {
    * FileFailed or StoreFailed; the log is intact then.
    */
   async run(slices: readonly Slice[]): Promise<boolean> {
-    const mergedMax = Math.min(MERGED_MAX, this.#context.budget.slice);
+    const { budget, reserve } = this.#context;
+    const mergedMax = Math.min(MERGED_MAX, budget.slice);
     const small = Math.min(SMALL_SLICE, mergedMax / 4);
     let isComplete = true;
     let group: Slice[] = [];
-    let groupLive = 0;
+    let kept = NOTHING_KEPT;
     const endGroup = async () => {
-      const isWorthIt = group.length > 1 || (group.length === 1 && isMostlyDead(group[0]!, groupLive));
-      if (isWorthIt && !this.#context.makeFree(groupLive)) isComplete = false;
-      else if (isWorthIt) await this.#merge(group);
+      const isWorthIt = group.length > 1 || (group.length === 1 && isMostlyDead(group[0]!, kept.live));
+      if (isWorthIt && sizeOf(kept) > reserve.available) isComplete = false;
+      else if (isWorthIt) await reserve.lend(sizeOf(kept), () => this.#merge(group));
       group = [];
-      groupLive = 0;
     };
     for (const slice of slices) {
-      const live = await this.#liveBytes(slice);
-      const isCandidate = this.#log.holds(slice) && (live < small || isMostlyDead(slice, live));
-      if (!isCandidate || slice.first !== (group.at(-1)?.last ?? 0) + 1 || groupLive + live > mergedMax) {
-        await endGroup();
-      }
-      if (!isCandidate) continue;
-      group.push(slice);
-      groupLive += live;
+      const own = await this.#measure(slice);
+      const isCandidate = this.#log.holds(slice) && (own.live < small || isMostlyDead(slice, own.live));
+      const joined = { first: kept.first, live: kept.live + own.live, last: own.last };
+      // The reserve covers one slice, so a group is limited to the space that there is.
+      const joins = isCandidate && slice.first - 1 === group.at(-1)?.last && joined.live <= mergedMax &&
+        sizeOf(joined) <= reserve.available;
+      if (!joins) await endGroup();
+      if (isCandidate) group.push(slice);
+      kept = joins ? joined : own;
     }
     await endGroup();
     return isComplete;
   }
 
-  async #liveBytes(slice: Slice): Promise<number> {
-    let bytes = 0;
+  async #measure(slice: Slice): Promise<Kept> {
+    let [head, live, last] = [-1, 0, 0];
     for (let record = 0; record < slice.records && this.#log.holds(slice);) {
       const { words, count } = readEntries(slice, record, ENTRIES_PER_STEP, this.#context.checksum);
       const { first } = this.#log;
       for (let at = 0; at < count * ENTRY_WORDS; at += ENTRY_WORDS) {
-        const sequence = entrySequence(words, at);
-        if (sequence >= first && this.#request.isLive(sequence)) bytes += words[at + SIZE]! + OVERHEAD;
+        const sequence = entrySequence(words, at), bytes = words[at + SIZE]! + OVERHEAD;
+        last = sequence >= first && this.#request.isLive(sequence) ? 0 : bytes;
+        live += bytes - last;
+        if (head < 0 && sequence >= first && sequence < slice.last) head = last;
       }
       record += count;
       await this.#request.pause();
     }
-    return bytes;
+    return { first: Math.max(0, head), live, last };
   }
 
   async #merge(group: readonly Slice[]): Promise<void> {

@@ -47,6 +47,7 @@ export class LogCompactor {
     return this.#running ??= this.#compact(request).catch((error: unknown) => {
       if (!(error instanceof FileFailed || error instanceof StoreFailed)) throw error;
       const { channel, context } = this.#log;
+      context.reserve.spend(error);
       if (!this.#isAborted) {
         context.ports.log.error(`${channelTitle(channel, channel)}: compaction failed: ${error.message}`);
       }

@@ -120,6 +120,10 @@ export class FileMessageLog implements MessageLog {
     return this.#held.slices.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
+  get largestSlice(): number {
+    return this.#held.slices.reduce((largest, { bytes }) => Math.max(largest, bytes), 0);
+  }
+
   get mayLackBeginning(): boolean {
     return this.#unmarkedFirst > 1 && this.#unmarkedFirst === this.first;
   }
@@ -133,6 +137,7 @@ export class FileMessageLog implements MessageLog {
    */
   adopt(slices: readonly Slice[], missing: readonly KnownSlice[] = []): void {
     this.#held.adopt(slices, missing, this.gapMarker.endAfter(slices.at(-1)?.last ?? 0));
+    this.context.largestSlice = Math.max(this.context.largestSlice, this.largestSlice);
     this.#recount(0);
     this.#held.enforce(this.#limits);
     const { maxAge } = this.#limits;
@@ -168,6 +173,7 @@ export class FileMessageLog implements MessageLog {
 
   #put(slice: Slice, sequence: Sequence, time: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
     this.#held.add(sequence, time, this.#tail.put(slice, sequence, time, fields, start, end));
+    if (slice.bytes > this.context.largestSlice) this.context.largestSlice = slice.bytes;
     this.#flusher.added();
   }
 

@@ -117,16 +117,17 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
     this.#sizeBefore = size;
     if (!compact || this.flushes.running) return;
     const fragmentation = this.#records === 0 ? 100 : Math.floor(this.#deleted * 100 / this.#records);
-    const { isLowOnSpace } = this.context;
+    const { isLowOnSpace, reserve } = this.context;
     if (!isLowOnSpace && (size < compactMinSize || fragmentation < compactFragmentation)) return;
     const sizeMax = isLowOnSpace ? LOW_SPACE_SIZE_MAX : isBusy ? BUSY_SIZE_MAX : SIZE_MAX;
     const isOversized = size > sizeMax && fragmentation >= 50;
-    if (isLowOnSpace && !(isOversized && this.context.makeFree(size * (100 - fragmentation) / 100))) return;
+    const live = Math.ceil(size * (100 - fragmentation) / 100);
+    if (isLowOnSpace && !(isOversized && live <= reserve.available)) return;
     const isTooSoon = this.#compactedAt !== undefined && now - this.#compactedAt < compactInterval * 1000;
     if (isTooSoon ? !isOversized || this.#hasFailed : !isOversized && !this.#compactWanted) return;
     this.#compactWanted = false;
     this.#compactedAt = now;
-    return this.compact();
+    return reserve.lend(live, () => this.compact());
   }
 
   /** Rewrites the file with the live records. A failure is logged and leaves the old file in place. */
