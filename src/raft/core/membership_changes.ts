@@ -136,12 +136,13 @@ export class MembershipChanges {
     return remaining;
   }
 
-  /** Counts the `voters` that responded recently and are bound. An unbound voter may never have existed. */
+  /** Counts the `voters` that responded recently, are bound and have disk space. An unbound voter may never have existed. */
   #live(voters: readonly NodeId[]): number {
     const { id, now, timeouts, membership } = this.#state;
     return voters.filter((voter) => {
       if (memberOf(membership, voter)?.incarnation === "") return false;
       const peer = this.#leader.peers.get(voter);
+      if (peer?.disk === "full" || (peer?.isTight === true && peer.state === "snapshot")) return false;
       return voter === id || (peer?.heard === true && peer.isLive(now, timeouts.leaseTimeout));
     }).length;
   }

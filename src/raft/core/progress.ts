@@ -13,6 +13,8 @@ import { type DiskState, type Entry, entryBytes, type RoomReport, type SnapshotM
 import type { NodeState } from "./node_state.ts";
 import type { RaftLimits } from "./core_options.ts";
 
+const TIGHT_WINDOWS = 16;
+
 /** A learner catches up in rounds. A round ends when the learner holds what the leader held at its start. */
 export interface Round {
   readonly count: number;
@@ -106,6 +108,11 @@ export class Progress {
 
   get disk(): DiskState {
     return this.isSpared ? "full" : this.reportedDisk;
+  }
+
+  /** Whether its disk could fill up before the leader next reviews its room. */
+  get isTight(): boolean {
+    return (this.room?.bytes ?? Infinity) < TIGHT_WINDOWS * this.#limits.windowBytes;
   }
 
   /** The bytes that were sent and not yet acknowledged. */

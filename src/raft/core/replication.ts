@@ -3,9 +3,6 @@ import type { Append, AppendRefusal, SnapshotMark } from "./messages.ts";
 import type { NodeState } from "./node_state.ts";
 import type { Progress } from "./progress.ts";
 
-/** A member with room for this many windows cannot fill up before the leader next reviews its room. */
-const TIGHT_WINDOWS = 16;
-
 /** Sends the entries that the member lacks, as far as its window allows. */
 export function replicate(state: NodeState, peer: Progress): void {
   while (!peer.paused) {
@@ -34,8 +31,7 @@ function sendOne(state: NodeState, peer: Progress): boolean {
     return false;
   }
   // A backlog could take the space that a nearly full member needs for a compaction.
-  const isTight = (peer.room?.bytes ?? Infinity) < TIGHT_WINDOWS * limits.windowBytes;
-  const isHeld = peer.isSpared || (isTight && peer.next <= log.commit && !peer.isReviewed);
+  const isHeld = peer.isSpared || (peer.isTight && peer.next <= log.commit && !peer.isReviewed);
   if (isHeld && peer.state === "replicate") return false;
   if (isHeld || peer.next > log.lastIndex) {
     sendAppend(state, peer, prevTerm, []);

@@ -172,7 +172,7 @@ export class MembershipService {
 
 function reasonText(reason: string): string {
   if (reason === "quorum at risk") {
-    return 'too few of the remaining voters are alive; append " force" to do it nevertheless';
+    return 'too few of the remaining voters are alive and have disk space; append " force" to do it nevertheless';
   }
   return reason;
 }

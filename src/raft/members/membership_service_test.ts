@@ -202,7 +202,7 @@ Deno.test("a name that cannot be a node's is refused, and so is removing the las
   await cluster.clock.advance(1_500);
   const refused = `-ERR removing node "${
     other!.name
-  }": too few of the remaining voters are alive; append " force" to do it nevertheless`;
+  }": too few of the remaining voters are alive and have disk space; append " force" to do it nevertheless`;
   assert.equal(await ask(cluster, "remove", other!.name), refused);
   assert.equal(await ask(cluster, "remove", one!.name), "+OK");
   assert.equal(await ask(cluster, "remove", other!.name), "+OK");

@@ -46,6 +46,7 @@ export interface FileContext {
   reserve: {
     readonly available: number;
     lend(bytes: number, step: () => Promise<void>): Promise<void>;
+    makeFree(bytes: number): boolean;
     spend(failure: Error): boolean;
   };
   /** Wall time, refreshed about once per second. Used for the age of slices. */

@@ -228,13 +228,7 @@ class FileStore implements Store {
     this.#guard(() => {
       const { ports: { files }, options: { sync }, openFiles } = this.#context;
       if (!files.exists(this.#clients.handle.path)) openFiles.create(this.#clients.handle.path, sync);
-      try {
-        this.#record.write(info);
-      } catch (error) {
-        // Without the record of a clock step, the next process would let data expire early.
-        if (!(error instanceof FileFailed) || this.reserve?.spend(error) !== true) throw error;
-        this.#record.write(info);
-      }
+      this.#essential(() => this.#record.write(info));
     });
     this.#mark();
   }
@@ -416,7 +410,7 @@ class FileStore implements Store {
         // Writing the inventory needs file descriptors.
         this.#context.openFiles.closeAll();
         if (this.#marked && failures.length === 0) {
-          this.#guard(() => this.#inventory.write(this.#clients.count, this.#channels.values()));
+          this.#guard(() => this.#essential(() => this.#inventory.write(this.#clients.count, this.#channels.values())));
         }
       } else failures.push(this.#context.writer.failure);
     } catch (error) {
@@ -435,6 +429,16 @@ class FileStore implements Store {
     this.#lock?.release();
     this.#lock = undefined;
     if (failures.length > 0) throw failures[0];
+  }
+
+  /** Repeats a write that cannot be refused, until the reserve has released enough for it. */
+  #essential(write: () => void): void {
+    try {
+      write();
+    } catch (error) {
+      if (!(error instanceof FileFailed) || this.reserve?.spend(error) !== true) throw error;
+      this.#essential(write);
+    }
   }
 
   /** Runs `act` and converts FileFailed to StoreFailed. */

@@ -71,7 +71,7 @@ export class FileReserve implements SpaceReserve {
   /** Takes over the reserve of the last run, and releases what a start has to write. */
   open(): void {
     this.#held.examine();
-    this.#makeFree(this.#forRecords, 2 * STEP_FILES);
+    this.makeFree(this.#forRecords, 2 * STEP_FILES);
   }
 
   /** The most that {@link lend} can provide. */
@@ -92,7 +92,7 @@ export class FileReserve implements SpaceReserve {
 
   async lend(bytes: number, step: () => Promise<void>): Promise<void> {
     // Records go on during the step.
-    this.#makeFree(bytes + this.#forRecords, STEP_FILES);
+    this.makeFree(bytes + this.#forRecords);
     this.#lent += bytes;
     try {
       await step();
@@ -105,11 +105,11 @@ export class FileReserve implements SpaceReserve {
     return Math.floor(recordReserve(this.#context.budget.margin) / 8);
   }
 
-  /** Releases what the disk lacks for a write. */
-  #makeFree(bytes: number, files: number): void {
+  /** Releases what the disk lacks for the unflushed messages and a further write. Returns whether it has. */
+  makeFree(bytes: number, files = STEP_FILES): boolean {
     const { free, freeFiles = Infinity } = this.#space();
-    this.#held.releaseBytes(bytes + this.#lent + this.#unflushed().bytes + ALLOCATION_SLACK - free);
-    this.#held.releaseFiles(files - freeFiles);
+    const lacking = bytes + this.#lent + this.#unflushed().bytes + ALLOCATION_SLACK - free;
+    return [this.#held.releaseBytes(lacking), this.#held.releaseFiles(files - freeFiles)].includes(true);
   }
 
   restore(): StoreFailed | undefined {
@@ -177,7 +177,7 @@ export class FileReserve implements SpaceReserve {
     const left = this.#left;
     if (left === undefined) return;
     this.#left = { ...left, bytes: left.bytes - bytes, files: (left.files ?? Infinity) - files };
-    if (isLow(this.#left)) this.#makeFree(bytes, files);
+    if (isLow(this.#left)) this.makeFree(bytes, files);
   }
 
   #space(): DiskSpace {

@@ -46,7 +46,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     unflushed: new Set(),
     isLowOnSpace: false,
     largestSlice: 0,
-    reserve: { available: Infinity, lend: (_, step) => step(), spend: () => false },
+    reserve: { available: Infinity, lend: (_, step) => step(), makeFree: () => false, spend: () => false },
     tick: ports.clock.wall(),
     expiredUpTo: NONE_EXPIRED,
     unclean: false,

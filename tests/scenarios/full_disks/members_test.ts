@@ -1,7 +1,8 @@
 /** Clusters whose nodes have unequal disks, or change their roles while the disks are full. */
 import assert from "node:assert/strict";
+import "../../../src/server/admin/mod.ts";
 import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
-import { DISK, diskTest, type DiskUser, MAX_PAYLOAD } from "./disk_user.ts";
+import { DISK, diskTest, DiskUser, MAX_PAYLOAD } from "./disk_user.ts";
 
 /** Publishing goes on without a large node only if the small one has caught up. */
 async function expectWhole(user: DiskUser, small: SiteNode): Promise<void> {
@@ -119,3 +120,52 @@ diskTest("a node whose own snapshot no longer fits installs a newer one", [DISK,
   await churn(user);
   await user.soon("the snapshot", () => node.log.count(/installed snapshot/) > 0);
 });
+
+diskTest(
+  "small consumers leave room for a purge on followers with smaller disks",
+  [DISK, DISK, 8 * DISK],
+  async (user) => {
+    await user.createStream("S");
+    await user.api("STREAM.LEADER.STEPDOWN.S", { placement: { preferred: "c" } });
+    await user.soon("the transfer", () => user.site.leader?.name === "c");
+    await user.fillStream("S");
+    await user.fill(async (number) => {
+      const config = { durable_name: `c${number}`, metadata: { padding: "x".repeat(3_000) } };
+      await user.site.sleep(100);
+      return await user.publish(`$JS.API.CONSUMER.CREATE.S.c${number}`, JSON.stringify({ stream_name: "S", config }));
+    });
+    await user.api("STREAM.PURGE.S");
+    await user.expectResumed("S");
+  },
+);
+
+diskTest("no member is removed if a quorum would then need a full one", [2 * DISK, 2 * DISK, DISK], async (user) => {
+  const { site } = user;
+  await user.createStream("S");
+  await user.fillStream("S");
+  const other = site.followers.find(({ name }) => name !== "c")!;
+  site.awaitsImports = true;
+  const { error } = await user.request("_STAN.admin.test-cluster.cluster.remove", JSON.stringify({ node: other.name }));
+  assert.match(error, /have disk space/);
+  await user.api("STREAM.PURGE.S");
+  await user.expectResumed("S");
+});
+
+diskTest(
+  "a new leader admits nothing on the word of a member that has not replied",
+  [DISK, DISK, 8 * DISK],
+  async (user) => {
+    const { site } = user;
+    await user.createStream("S");
+    await user.fillStream("S");
+    const [stored, { delay }] = [await user.count("S"), site.net];
+    const [leader, large] = [site.leader!, site.nodes[2]!];
+    const slow = site.nodes.find((node) => node !== large && node !== leader)!;
+    site.net.delay = (from, to) => from === slow.name && to === "c" ? 400 : delay(from, to);
+    await user.api("STREAM.LEADER.STEPDOWN.S", { placement: { preferred: "c" } });
+    while (!large.leads) await site.sleep(1);
+    const writer = new DiskUser(site, large);
+    await Promise.all(Array.from({ length: 30 }, () => writer.publish("S.a")));
+    assert.ok(await user.count("S") <= stored + 2);
+  },
+);

@@ -52,6 +52,7 @@ export async function restoreMessages(
     if (unverified.has(channel.name)) await verifyOrDrop(channel, certain(channel.name), source, recorder);
     unverified.delete(channel.name);
     await recorder.createChannel({ kind: "create channel", channel: channel.name });
+    if (!recorder.channels.has(channel.name)) throw (await recorder.flushMessages()).get(channel.name);
     // The snapshot already states which messages the limits retained.
     recorder.limit(channel.name, UNLIMITED);
     recorder.setCompression(
@@ -174,7 +175,8 @@ function sinkInto(
     },
     expired: (before) => messages.empty(before),
     room() {
-      if (unwritten < UNWRITTEN_BYTES) return;
+      // Another program may take the space of unflushed messages, and the reserve then has to provide it.
+      if (unwritten < Math.min(UNWRITTEN_BYTES, (reserve?.room?.()?.margin ?? Infinity) / 2)) return;
       unwritten = 0;
       return messages.flush();
     },

@@ -71,7 +71,7 @@ function stored(sequence: number): Uint8Array {
 /** A recorder of channels that keep texts. */
 class Channels {
   readonly deleted: string[] = [];
-  reserve: Pick<SpaceReserve, "refusalOf" | "take"> | undefined;
+  reserve: Pick<SpaceReserve, "refusalOf" | "take" | "room"> | undefined;
   /** The last committed sequence of each channel that this node knows. */
   readonly certain = new Map<string, number>([["gone", 2]]);
   readonly channels = new Map<string, { messages: Log }>();

@@ -31,6 +31,8 @@ export class LogCompactor {
   readonly #log: CompactorDependencies;
   #running: Promise<boolean> | undefined;
   #isAborted = false;
+  /** The failure that was logged last. */
+  #failure = "";
   /** Messages erased during the compaction, which may have copied them before. */
   #erased: Sequence[] = [];
 
@@ -48,7 +50,8 @@ export class LogCompactor {
       if (!(error instanceof FileFailed || error instanceof StoreFailed)) throw error;
       const { channel, context } = this.#log;
       context.reserve.spend(error);
-      if (!this.#isAborted) {
+      if (!this.#isAborted && this.#failure !== error.message) {
+        this.#failure = error.message;
         context.ports.log.error(`${channelTitle(channel, channel)}: compaction failed: ${error.message}`);
       }
       return false;

@@ -154,8 +154,15 @@ export class LogFlusher implements Flushable {
     else this.#log.context.unflushed.delete(this);
   }
 
-  /** Frees space by removing evicted slices, unless a rollback would then leave no slice on disk. */
+  /** Committed messages cannot be refused, so they may use the reserve. */
   reclaimSpace(): boolean {
+    return [this.#reclaimEvicted(), this.#delayed !== undefined && this.#log.context.reserve.makeFree(0)].includes(
+      true,
+    );
+  }
+
+  /** Removes evicted slices, unless a rollback would then leave no slice on disk. */
+  #reclaimEvicted(): boolean {
     const { slices, evicted } = this.#log.held;
     const extentOf = (slice: Slice) => (this.#delayed === undefined && this.#before.get(slice)) || slice.flushed;
     if (!slices.some((slice) => extentOf(slice).records > 0)) return false;

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { fits, type WriteClass } from "../../protocol/disk_budget.ts";
+import { type MemberDisk, membersToSpare } from "./quorum_space.ts";
+import { SpaceLedger } from "./space_ledger.ts";
+
+const CLASSES: readonly WriteClass[] = ["channel", "message", "addition", "reader", "removal", "copy"];
+const room = (bytes: number, files = Infinity) => ({ bytes, margin: 100, headroom: 100, files });
+const member = (id: string, bytes: number, isBehind = false): MemberDisk => {
+  return { id, voter: true, state: "replicate", disk: "low", isBehind, room: room(bytes) };
+};
+
+Deno.test("each class has a floor in bytes and in files, and a member of release 1.6.0 at its limit takes only removals", () => {
+  const admitted = (each: Parameters<typeof fits>[0]) =>
+    CLASSES.filter((kind) => fits(each, { kind, bytes: 1 })).length;
+  assert.deepEqual([1, 0, -50, -150, -200, -250].map((bytes) => admitted(room(bytes))), [6, 4, 3, 2, 1, 0]);
+  assert.deepEqual([40, 39, 11, 7, 5].map((files) => admitted(room(1, files))), [6, 5, 3, 1, 0]);
+  assert.deepEqual([-99, -100].map((bytes) => admitted({ bytes, margin: 100 })), [3, 2]);
+});
+
+Deno.test("a member that a quorum needs is spared only if it is behind and below the lowest floor", () => {
+  assert.deepEqual(membersToSpare([member("b", 0), member("c", -60)], 2), ["c"]);
+  assert.deepEqual(membersToSpare([member("c", -60, true)], 2), []);
+  assert.deepEqual(membersToSpare([member("c", -300)], 2), []);
+  assert.deepEqual(membersToSpare([member("c", -300, true)], 2), ["c"]);
+});
+
+Deno.test("the unreported writes to one channel count as one new slice", () => {
+  const ledger = new SpaceLedger(0, () => 0);
+  ledger.add(1, 0, [{ kind: "create channel", channel: "a" }]);
+  for (let index = 2; index <= 50; index++) {
+    ledger.add(index, 0, [{ kind: "publish", channel: "ab"[index % 2] } as never]);
+  }
+  assert.deepEqual([0, 1, 49, 50].map((index) => ledger.filesAfter(index)), [14, 6, 3, 0]);
+});
