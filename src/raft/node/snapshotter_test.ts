@@ -88,7 +88,7 @@ function node() {
   const settle = async () => {
     for (let i = 0; i < 50; i++) await Promise.resolve();
   };
-  return { events, waiting, member, state, snapshotter, settle };
+  return { events, waiting, member, state, snapshotter, settle, parts };
 }
 
 /** Like {@link node}, after it has restored its own snapshot. */
@@ -122,6 +122,23 @@ Deno.test("a snapshot waits until another one is in place", async () => {
   waiting.get("state 50")!.resolve();
   await settle();
   assert.equal(events[events.length - 1], "begin state 60");
+});
+
+Deno.test("a node that is short of space finishes its own snapshot and compacts its log before an installation", async () => {
+  const { events, snapshotter, settle, parts } = await recovered();
+  const settled = Promise.withResolvers<void>();
+  parts.node.lowSpace.isAmple = false;
+  Object.assign(parts.applier, { idleAt: 30 });
+  Object.assign(parts.replica, { settle: () => settled.promise });
+  Object.assign(parts.directory.wal, { lastIndex: 30, baseIndex: 30 });
+  void snapshotter.take(20);
+  void snapshotter.install("b", snapshotOf(50).mark);
+  await settle();
+  settled.resolve();
+  await settle();
+  await parts.clock.advance(100);
+  await settle();
+  assert.deepEqual(events.filter((each) => /took|begin state 50/.test(each)), ["took 20", "took 30", "begin state 50"]);
 });
 
 Deno.test("verification does not end while the state is being replaced", async () => {

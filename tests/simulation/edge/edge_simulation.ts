@@ -10,6 +10,7 @@ import { Visitors } from "../mqtt/visitors.ts";
 import { type Simulation, Violation } from "../simulation.ts";
 import { Backups } from "./backups.ts";
 import { Client } from "./client.ts";
+import { Disks } from "./disks.ts";
 import { Faults } from "./faults.ts";
 import { Filling } from "./filling.ts";
 import { Lifetimes } from "./lifetimes.ts";
@@ -20,7 +21,7 @@ const DEADLINE = 30_000;
 
 export class EdgeSimulation extends SiteSimulation {
   readonly maxPayload: number;
-  readonly capacity: number;
+  readonly disks: Disks;
   readonly client = new Client(this);
   readonly faults: Faults;
   readonly visitors = new Visitors(this);
@@ -35,18 +36,18 @@ export class EdgeSimulation extends SiteSimulation {
     const { random } = this;
     this.maxPayload = maxPayload;
     this.#fillsDisks = random.chance(0.7);
-    this.capacity = this.#fillsDisks ? maxPayload * random.pick([48, 64, 96]) : 16 * KB * KB + 32 * maxPayload;
+    const smallest = this.#fillsDisks ? maxPayload * random.pick([48, 64, 96]) : 16 * KB * KB + 32 * maxPayload;
+    this.disks = new Disks(this, smallest, this.#fillsDisks && maxPayload < 1024 * KB);
     this.publishers = ([1, 2] as const).map((qos) => new Publisher(this, `qos${qos}`, 5, qos, false, maxPayload - KB));
     this.subscribers = [new Subscriber(this, "watcher", 5, ["p/#", "will/#"], 2)];
     this.faults = new Faults(this);
     const [latency, syncTime] = [random.pick([1, 10, 50]), random.pick([1, 10, 30])];
     this.net.delay = (from, to) => from === "operator" || to === "operator" ? 15 : 0.1 + random.below(latency) / 10;
     for (const node of this.nodes) {
-      node.files.capacity = this.capacity;
       node.setClockError(nanosFromMillis(this.faults.firstClockError(node)));
       node.onDisk = (files) => {
         const { clock } = node;
-        files.reportsSpace = true;
+        this.disks.mount(node, files);
         files.onSync = (done) =>
           node.isImporting ? done() : void clock.wakeAt(clock.now() + random.below(syncTime), done);
       };
@@ -56,7 +57,7 @@ export class EdgeSimulation extends SiteSimulation {
   async script(): Promise<void> {
     const { random } = this;
     const [filling, lifetimes, backups] = [new Filling(this), new Lifetimes(this), new Backups(this)];
-    this.note(`disks of ${this.capacity} bytes, max_payload ${this.maxPayload}`);
+    this.note(`${this.disks}, max_payload ${this.maxPayload}`);
     for (const device of [...this.subscribers, ...this.publishers]) this.spawn(() => device.run());
     await this.eventually("the subscription", () => this.subscribers.every(({ isSubscribed }) => isSubscribed));
     await lifetimes.prepare();
@@ -74,22 +75,29 @@ export class EdgeSimulation extends SiteSimulation {
     this.injectsFaults = false;
     await this.faults.heal();
     this.note("everything has healed");
+    if (this.nodes.length > 1) await this.eventually("catching up", () => this.#isWhole());
+    if (random.chance(0.3)) await backups.runDuringPurge();
     await Promise.all([...background, this.spawn(() => lifetimes.checkEnds())]);
     await this.#checkDeliveries();
   }
 
-  /** Repeats `attempt` until it succeeds. The deadline runs only while no fault is in effect. */
-  async eventually<T>(what: string, attempt: () => T | Promise<T>): Promise<NonNullable<T>> {
-    for (const start = this.clock.now();; await this.sleep(250)) {
+  /** Repeats `attempt` until it succeeds. The deadline runs only while no fault is in effect, and no excuse. */
+  async eventually<T>(what: string, attempt: () => T | Promise<T>, isExcused = () => false): Promise<NonNullable<T>> {
+    for (let start = this.clock.now();; await this.sleep(250)) {
       const result = await attempt();
       if (result) return result;
+      if (isExcused()) start = this.clock.now();
       if (this.clock.now() - Math.max(start, this.faults.endedAt) <= DEADLINE) continue;
-      const disks = this.nodes.map(({ files }) => `${Math.round(100 * files.used / this.capacity)} %`).join(", ");
       throw new Violation(
         "recovery",
-        `${what} takes over 30 s. Disk use: ${disks}. Last error: ${this.client.lastError}`,
+        `${what} takes over 30 s. Disk use: ${this.disks.use}. Last error: ${this.client.lastError}`,
       );
     }
+  }
+
+  async #isWhole(): Promise<boolean> {
+    const view = this.leader?.server && await this.leader.page("/streaming/clusterz");
+    return view?.members.every(({ disk }: { disk?: string }) => disk !== "full");
   }
 
   async #publish(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * One fault after another, none of which touches a disk's size. In a cluster one host at a time has a wrong clock. A
+ * One fault after another, none of which takes disk space. In a cluster one host at a time has a wrong clock. A
  * standalone server's clock is wrong at its first start or steps ahead, and is corrected while the server runs.
  */
 import { cluster } from "../../../src/commands/operator/cluster.ts";
@@ -11,7 +11,7 @@ import type { EdgeSimulation } from "./edge_simulation.ts";
 
 const [HOUR, DAY] = [3_600_000, 86_400_000];
 const SHARED = ["kill", "power loss", "power loss everywhere", "shutdown"];
-const CLUSTERED = ["partition", "pause", "transfer", "transfer", "transfer", "membership change"];
+const CLUSTERED = ["partition", "pause", "transfer", "transfer", "membership change", "membership change"];
 /** A server records a step of its clock within a second. */
 const STEP_RECORDED = 1_500;
 
@@ -118,6 +118,7 @@ export class Faults {
     await sim.eventually(
       "a whole cluster",
       async () => sim.nodes.every(({ server }) => server) && await members() === 3,
+      () => sim.disks.isFilling,
     );
     this.#removed = node;
     sim.spawn(async () => {
@@ -127,16 +128,25 @@ export class Faults {
     if (!await order("remove", node.name, "--yes")) await sim.sleep(3_000);
     await sim.sleep(1_500);
     await sim.eventually("the return of a removed node", async () => {
-      if (!node.isUp) node.start();
+      if (!node.isUp) this.#join(node);
       return await members() === 3 || void await order("add", node.name);
-    });
+    }, () => sim.disks.isFilling);
+  }
+
+  /** A removed node returns with its data, or joins with an empty disk. */
+  #join(node: SiteNode): void {
+    if (this.sim.random.chance(0.5)) {
+      this.sim.note(`${node.name} gets an empty disk`);
+      this.sim.disks.replace(node);
+    }
+    node.start();
   }
 
   /** Nobody restarts a node that stops itself, unless it was removed. */
   async #watchNodes(): Promise<void> {
     for (const { sim } = this;; await sim.sleep(500)) {
       for (const node of sim.nodes.filter(({ fatal }) => fatal !== undefined)) {
-        if (node === this.#removed && /was removed/.test(node.fatal!)) node.start();
+        if (node === this.#removed && /was removed/.test(node.fatal!)) this.#join(node);
         else throw new Violation("no false alarm", `${node.name} has stopped: ${node.fatal}`);
       }
     }

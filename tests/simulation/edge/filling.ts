@@ -2,12 +2,22 @@
 import { Buffer } from "node:buffer";
 import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { Violation } from "../simulation.ts";
+import { Channels } from "./channels.ts";
 import { succeeded } from "./client.ts";
 import type { EdgeSimulation } from "./edge_simulation.ts";
 
 /** Leaves room for the headers within `max_payload`. */
 const HEADROOM = 200;
 const QUEUE = "sleeper";
+const REMEDIES = [
+  "purge",
+  "purge of a subject",
+  "purge of a subject",
+  "deletion",
+  "acks",
+  "MQTT subscriber",
+  "STAN purge",
+];
 
 export class Filling {
   readonly #payload: Uint8Array;
@@ -27,24 +37,64 @@ export class Filling {
     for (let episodes = random.pick([1, 1, 2]); episodes > 0; episodes--) {
       await sim.sleep(random.below(3_000));
       [this.#offered, this.#acknowledged, this.#unknown, this.#isRefused] = [0, 0, 0, false];
-      const remedy = random.pick(["purge", "purge of a subject", "deletion", "acks", "MQTT subscriber"]);
+      const remedy = random.pick(REMEDIES);
       const logs = sim.nodes.map(({ log }) => [log, log.lines.length] as const);
       sim.note(`the disks fill up, and the remedy will be: ${remedy}`);
+      await sim.client.insist("STREAM.CREATE.PROBE", { name: "PROBE", subjects: ["probe"], max_msgs: 1 });
+      sim.disks.isFilling = true;
       if (remedy === "MQTT subscriber") await this.#fillAndDrainQueue();
+      else if (remedy === "STAN purge") await this.#fillAndPurgeChannels();
       else await this.#fillAndFreeStream(remedy);
       sim.note("the space is free");
-      await sim.eventually(
-        `publishing after the ${remedy}`,
-        async () => succeeded(await sim.client.request("probe", this.#payload)),
-      );
+      await this.#expectResumed(remedy);
       sim.note("publishing has resumed");
       for (const [log, from] of logs) checkLoggedOnce(log.lines.slice(from));
+      sim.disks.giveBack();
+      sim.disks.isFilling = false;
     }
+  }
+
+  async #expectResumed(remedy: string): Promise<void> {
+    const { sim } = this;
+    await sim.eventually(
+      `publishing after the ${remedy}`,
+      async () => succeeded(await sim.client.request("probe", this.#payload)),
+    );
+  }
+
+  /** Another program may take what the server has left. The writes in flight can exceed the reserve of so small a disk. */
+  async #takeRest(): Promise<void> {
+    const { sim, sim: { client, disks, random } } = this;
+    if (random.chance(0.5)) await sim.sleep(1_500), disks.takeBytes();
+    if (random.chance(0.7) && disks.takeFiles()) await client.api("STREAM.CREATE.LATE", { name: "LATE" });
+    await sim.sleep(random.pick([0, 1_500]));
+  }
+
+  #checkCount(messages: number): void {
+    this.sim.note(`${messages} messages are stored`);
+    if (messages >= this.#acknowledged && messages <= this.#acknowledged + this.#unknown) return;
+    const told = `${this.#acknowledged} were acknowledged and ${this.#unknown} got no reply`;
+    throw new Violation("a reply is true", `${messages} messages are stored, but ${told}`);
+  }
+
+  async #fillAndPurgeChannels(): Promise<void> {
+    const { sim, sim: { random } } = this;
+    const channels = new Channels(sim, ["red", "green", "blue"].slice(random.below(3)));
+    const send = async () => this.#count(await channels.publish(random.pick(channels.names), this.#anyPayload()), 1);
+    for (await send(); this.#goesOn; await sim.sleep(random.pick([1, 100]))) {
+      await Promise.all(Array.from({ length: random.pick([1, 4, 8]) }, send));
+    }
+    await this.#takeRest();
+    const counts = await channels.counts();
+    this.#checkCount(counts.reduce((sum, count) => sum + count));
+    await channels.purge(counts);
+    await this.#expectResumed("STAN purge");
+    await channels.remove();
   }
 
   /** Without a quorum nothing is refused, so the amount has a limit too. */
   get #goesOn(): boolean {
-    return !this.#isRefused && this.#offered < 3 * this.sim.capacity;
+    return !this.#isRefused && this.#offered < 3 * this.sim.disks.capacity;
   }
 
   #anyPayload(): Uint8Array {
@@ -57,51 +107,46 @@ export class Filling {
 
   async #fillAndFreeStream(remedy: string): Promise<void> {
     const { sim, sim: { client, random } } = this;
-    await client.insist("STREAM.CREATE.PROBE", { name: "PROBE", subjects: ["probe"], max_msgs: 1 });
     const retention = remedy === "acks" ? "workqueue" : "limits";
     const subjects = remedy === "purge of a subject" || random.chance(0.5) ? ["bulk.*"] : ["bulk.many"];
     await client.insist("STREAM.CREATE.BULK", { name: "BULK", subjects, retention, allow_atomic: true });
     const config = { durable_name: "worker", ack_policy: "explicit", ack_wait: 2e9 };
     if (remedy === "acks") await client.insist("CONSUMER.CREATE.BULK.worker", { stream_name: "BULK", config });
+    const keepsThird = remedy === "purge of a subject" && !sim.disks.hasUnequalQuorum && random.chance(0.6);
     while (this.#goesOn) {
-      // These few messages keep a part of many files alive.
-      if (remedy === "purge of a subject") this.#count(await client.request("bulk.few", "x"), 1);
-      const count = random.pick([1, 4, 8, 24]);
+      // These messages keep a part of many files alive.
+      if (remedy === "purge of a subject") {
+        this.#count(await client.request("bulk.few", keepsThird ? this.#anyPayload() : "x"), 1);
+      }
+      const count = keepsThird ? random.pick([2, 3]) : random.pick([1, 4, 8, 24]);
       const isDisturbed = count > 8 && sim.nodes.length > 1 && random.chance(0.3) && sim.faults.endedAt < Infinity;
       if (isDisturbed) sim.spawn(() => sim.faults.inject("slow followers"));
       await (random.chance(0.3) ? this.#sendBatch(count) : this.#sendBurst(count));
       await sim.sleep(random.pick([1, 100]));
     }
-    if (retention === "limits" && random.seed % 4 === 3) await this.#addConsumers();
-    await sim.sleep(random.pick([0, 1_500]));
-    const { messages } = (await client.insist("STREAM.INFO.BULK")).state;
-    sim.note(`BULK has ${messages} messages`);
-    if (messages < this.#acknowledged || messages > this.#acknowledged + this.#unknown) {
-      const told = `${this.#acknowledged} were acknowledged and ${this.#unknown} got no reply`;
-      throw new Violation("a reply is true", `BULK has ${messages} messages, but ${told}`);
-    }
+    if (retention === "limits" && random.chance(0.3)) await this.#addConsumers(random.pick([3_000, 30_000]));
+    await this.#takeRest();
+    this.#checkCount((await client.insist("STREAM.INFO.BULK")).state.messages);
     if (remedy === "acks") await this.#acknowledgeAll();
     else if (remedy !== "deletion") {
       await client.insist("STREAM.PURGE.BULK", remedy === "purge" ? undefined : { filter: "bulk.many" });
     }
-    if (remedy !== "deletion") {
-      await sim.eventually(
-        `publishing after the ${remedy}`,
-        async () => succeeded(await client.request("probe", this.#payload)),
-      );
-    }
+    if (remedy !== "deletion") await this.#expectResumed(remedy);
     await sim.eventually("the deletion", async () => {
       const reply = await client.api("STREAM.DELETE.BULK");
       return succeeded(reply) ?? reply?.error.code === 404;
     });
   }
 
-  /** Together they are larger than the headroom and the reserves. */
-  async #addConsumers(): Promise<void> {
-    const metadata = { padding: "x".repeat(30_000) };
-    for (let i = 0; i * metadata.padding.length < this.sim.capacity / 4; i++) {
+  /** Together they are larger than the headroom and the reserves. A leader with a larger disk has to refuse them too. */
+  async #addConsumers(size: number): Promise<void> {
+    const { client, disks } = this.sim;
+    await client.api("STREAM.LEADER.STEPDOWN.BULK", { placement: { preferred: disks.largest.name } });
+    const metadata = { padding: "x".repeat(size) };
+    for (let i = 0, failures = 0; i < Math.min(500, disks.capacity / 4 / size) && failures < 10; i++) {
       const config = { durable_name: `c${i}`, metadata };
-      await this.sim.client.api(`CONSUMER.CREATE.BULK.c${i}`, { stream_name: "BULK", config });
+      const reply = await client.api(`CONSUMER.CREATE.BULK.c${i}`, { stream_name: "BULK", config });
+      if (!succeeded(reply)) failures++, await this.sim.sleep(100);
     }
   }
 
@@ -145,7 +190,6 @@ export class Filling {
 
   async #fillAndDrainQueue(): Promise<void> {
     const { sim, sim: { client } } = this;
-    await client.insist("STREAM.CREATE.PROBE", { name: "PROBE", subjects: ["probe"], max_msgs: 1 });
     const subscribe = () => client.mqtt(QUEUE, PERSISTENT, async (wire) => (await wire.subscribe("images"))[0] === 1);
     await sim.eventually("a subscription", subscribe);
     const [missing, refused] = [new Set<number>(), new Set<number>()];
@@ -160,7 +204,7 @@ export class Filling {
         }
         return true;
       }));
-    await sim.sleep(sim.random.pick([0, 1_500]));
+    await this.#takeRest();
     sim.note(`the queue has ${missing.size} messages`);
     await sim.eventually("draining the MQTT queue", () =>
       client.mqtt(QUEUE, PERSISTENT, async (wire) => {
@@ -182,7 +226,10 @@ export class Filling {
 
 /** `lines` are what one process has logged during one episode. Each handover is an event of its own. */
 function checkLoggedOnce(lines: readonly string[]): void {
-  const aboutSpace = lines.filter((line) => /^(WRN|ERR) .*(space|disk is full|almost full)/.test(line));
+  const ended = lines.findLastIndex((line) => line.includes("enough free space again"));
+  const aboutSpace = lines.slice(ended + 1).filter((line) =>
+    /^(WRN|ERR) .*(space|disk is full|almost full)/.test(line)
+  );
   const repeated = aboutSpace.find((line, i) => aboutSpace.indexOf(line) < i);
   if (repeated !== undefined) throw new Violation("an episode logs each line once", repeated);
 }

@@ -117,3 +117,23 @@ for (const isCompacted of [false, true]) {
     await store.close();
   });
 }
+
+Deno.test("a compaction waits on a timer for an fsync of the slice that it replaces", async () => {
+  const { place, store, messages } = await filled(20, { sliceMaxMessages: 10, sync: false });
+  const timers: (() => void)[] = [], syncs: (() => void)[] = [];
+  place.files.onSync = (done) => void syncs.push(done);
+  const settled = store.settle!();
+  while (syncs.length === 0) await pause();
+  place.files.onSync = (done) => done();
+  place.clock.wakeAt = (_, wake) => (timers.push(wake), () => {});
+  let pauses = 0;
+  const counted = async () => assert.ok(++pauses < 100, "it yields in a loop");
+  const compacted = messages.compact!({ isLive: (sequence) => sequence === 5, pause: counted });
+  for (let turn = 0; turn < 1_000; turn++) await pause();
+  assert.equal(timers.length, 1);
+  for (const done of syncs) done();
+  await settled;
+  timers.pop()!();
+  assert.equal(await compacted, true);
+  assert.deepEqual(await sequencesOf(messages), [1, 5, 20]);
+});
