@@ -142,7 +142,7 @@ export class MembershipChanges {
     return voters.filter((voter) => {
       if (memberOf(membership, voter)?.incarnation === "") return false;
       const peer = this.#leader.peers.get(voter);
-      if (peer?.disk === "full" || (peer?.isTight === true && peer.state === "snapshot")) return false;
+      if (peer?.disk === "full" || (peer?.isTight === true && !peer.isReviewed)) return false;
       return voter === id || (peer?.heard === true && peer.isLive(now, timeouts.leaseTimeout));
     }).length;
   }

@@ -284,9 +284,13 @@ export class Raft {
     return this.#leader?.transferring === true;
   }
 
+  get voters(): number {
+    return voterCount(this.#state.membership);
+  }
+
   /** The number of voters that a commit needs. */
   get quorum(): number {
-    return quorumOf(voterCount(this.#state.membership));
+    return quorumOf(this.voters);
   }
 
   /** On a leader, the members that have responded within the lease timeout. */

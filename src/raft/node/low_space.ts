@@ -164,7 +164,7 @@ export class LowSpace {
     this.#certain = 0;
     if (raft.role !== "leader") return void (this.#ledger = undefined);
     const peers = this.#peers();
-    const spared = membersToSpare(peers, raft.quorum);
+    const spared = membersToSpare(peers, raft.quorum, raft.voters);
     raft.spare(spared);
     let certain = this.#isLow ? 0 : certainIn(this.#roomLeft(this.#report));
     for (const { id, disk, room } of peers) {
@@ -178,10 +178,10 @@ export class LowSpace {
   /** A new leader cannot count on a member whose room it does not know yet. */
   #peers(): MemberDisk[] {
     const known = this.#deps.raft.livePeers.filter(({ hasReportedRoom }) => hasReportedRoom);
-    return known.map(({ id, voter, state, reportedDisk: disk, room, match }) => {
-      const isBehind = match < this.#deps.applied();
+    return known.map(({ id, voter, state, reportedDisk: disk, room }) => {
+      const backlog = room === undefined ? 0 : this.#entries.after(room.index);
       // A snapshot replaces the entries that the member lacks.
-      return { id, voter, state, disk, isBehind, room: state === "snapshot" ? room : this.#roomLeft(room) };
+      return { id, voter, state, disk, backlog, room: state === "snapshot" ? room : this.#roomLeft(room) };
     });
   }
 

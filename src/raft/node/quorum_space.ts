@@ -1,5 +1,5 @@
 /** A leader's decisions about the disks of its cluster. They are pure. */
-import { type Demand, fits, isLow, type Room, usesHeadroom } from "../../protocol/disk_budget.ts";
+import { type Demand, fits, isLow, recordReserve, type Room, usesHeadroom } from "../../protocol/disk_budget.ts";
 import type { DiskState, NodeId } from "../core/mod.ts";
 
 /** A live member, as the leader knows it. */
@@ -8,8 +8,8 @@ export interface MemberDisk {
   readonly voter: boolean;
   readonly state: "probe" | "replicate" | "snapshot";
   readonly disk: DiskState;
-  /** It lacks committed entries, which a snapshot could replace. */
-  readonly isBehind: boolean;
+  /** The space of the entries that it had not stored when it reported its room. */
+  readonly backlog: number;
   /** What is left once it has stored the leader's whole log. `undefined` if it reports no room, as earlier releases do. */
   readonly room: Room | undefined;
 }
@@ -32,15 +32,17 @@ export function betterLeader(peers: readonly MemberDisk[], quorum: number, deman
 
 /**
  * Returns the members that get no more entries, because they have no room for them. Such a member keeps its reserve, and
- * catches up from a snapshot that omits what was removed meanwhile. One that a quorum needs may go down to the lowest floor,
- * and gets every entry that is not committed yet.
+ * catches up from a snapshot that omits what was removed meanwhile. One that the quorum needs at present goes down to the
+ * lowest floor. It gets a backlog beyond that only if no quorum of `voters` could ever do without it.
  */
-export function membersToSpare(peers: readonly MemberDisk[], quorum: number): NodeId[] {
+export function membersToSpare(peers: readonly MemberDisk[], quorum: number, voters: number): NodeId[] {
   const isOut = ({ room }: MemberDisk) => room !== undefined && !fits(room, { kind: "addition", bytes: 0 });
-  const able = peers.filter((peer) => peer.voter && peer.state === "replicate" && peer.disk !== "full" && !isOut(peer));
-  const isFarOut = ({ room, isBehind }: MemberDisk) =>
-    isBehind && room !== undefined && !fits(room, { kind: "copy", bytes: 0 });
-  return peers.filter(1 + able.length >= quorum ? isOut : isFarOut).map(({ id }) => id);
+  const able = peers.filter((peer) => peer.voter && peer.state !== "snapshot" && peer.disk !== "full" && !isOut(peer));
+  if (1 + able.length >= quorum) return peers.filter(isOut).map(({ id }) => id);
+  const flooded = peers.filter(({ room, backlog }) =>
+    room !== undefined && backlog > recordReserve(room.margin) / 4 && !fits(room, { kind: "copy", bytes: 0 })
+  );
+  return voters - flooded.filter(({ voter }) => voter).length >= quorum ? flooded.map(({ id }) => id) : [];
 }
 
 function hasRoom({ disk, room }: MemberDisk, demand: Demand): boolean {

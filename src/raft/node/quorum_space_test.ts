@@ -5,8 +5,8 @@ import { SpaceLedger } from "./space_ledger.ts";
 
 const CLASSES: readonly WriteClass[] = ["channel", "message", "addition", "reader", "removal", "copy"];
 const room = (bytes: number, files = Infinity) => ({ bytes, margin: 100, headroom: 100, files });
-const member = (id: string, bytes: number, isBehind = false): MemberDisk => {
-  return { id, voter: true, state: "replicate", disk: "low", isBehind, room: room(bytes) };
+const member = (id: string, bytes: number, backlog = 0): MemberDisk => {
+  return { id, voter: true, state: "replicate", disk: "low", backlog, room: room(bytes) };
 };
 
 Deno.test("each class has a floor in bytes and in files, and a member of release 1.6.0 at its limit takes only removals", () => {
@@ -17,11 +17,12 @@ Deno.test("each class has a floor in bytes and in files, and a member of release
   assert.deepEqual([-99, -100].map((bytes) => admitted({ bytes, margin: 100 })), [3, 2]);
 });
 
-Deno.test("a member that a quorum needs is spared only if it is behind and below the lowest floor", () => {
-  assert.deepEqual(membersToSpare([member("b", 0), member("c", -60)], 2), ["c"]);
-  assert.deepEqual(membersToSpare([member("c", -60, true)], 2), []);
-  assert.deepEqual(membersToSpare([member("c", -300)], 2), []);
-  assert.deepEqual(membersToSpare([member("c", -300, true)], 2), ["c"]);
+Deno.test("a member that a quorum needs is spared only from a backlog below the lowest floor", () => {
+  assert.deepEqual(membersToSpare([{ ...member("b", 0), state: "probe" }, member("c", -60)], 2, 3), ["c"]);
+  assert.deepEqual(membersToSpare([member("c", -60, 500)], 2, 3), []);
+  assert.deepEqual(membersToSpare([member("c", -300)], 2, 3), []);
+  assert.deepEqual(membersToSpare([member("c", -300, 500)], 2, 3), ["c"]);
+  assert.deepEqual(membersToSpare([member("b", -300, 500), member("c", -300, 500)], 2, 3), []);
 });
 
 Deno.test("the unreported writes to one channel count as one new slice", () => {

@@ -5,7 +5,7 @@ import { put, sequencesOf } from "../../../tests/support/store/store_messages.ts
 import { Place } from "../../../tests/support/store/store_place.ts";
 import { FileFailed } from "../../ports/files.ts";
 import type { MessageLog, Store } from "../../ports/store.ts";
-import { type WriteClass } from "../../protocol/disk_budget.ts";
+import type { WriteClass } from "../../protocol/disk_budget.ts";
 
 const KIB = 1024, DISK = 4096 * KIB, MARGIN = DISK / 32, RECORDS = 2 * MARGIN;
 const FULL = new FileFailed("full", "/data/x", "no space left");
