@@ -13,6 +13,9 @@ async function fill(user: DiskUser): Promise<number> {
   await user.createStream("REST");
   const count = await user.fill((number) => user.publish(`K.${number}`));
   for (const size of [4_000, 200, 1]) await user.fill(() => user.publish("REST.a", Buffer.alloc(size)));
+  // A cluster node's next snapshot frees its log.
+  await user.site.sleep(6_000);
+  await user.fill(() => user.publish("REST.a", "x"));
   return count;
 }
 
