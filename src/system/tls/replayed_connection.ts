@@ -1,6 +1,6 @@
+/** A connection that first yields bytes that were already read from it. */
 import type { Address, Connection } from "../../ports/network.ts";
 
-/** A connection that first yields bytes that were already read from it. */
 export class ReplayedConnection implements Connection {
   readonly #raw: Connection;
   #unread: Uint8Array;

@@ -1,14 +1,6 @@
 /** Checks the signature of a certificate, with the algorithms that Go accepts. SHA-1 and MD5 are not among them. */
 import { Buffer } from "node:buffer";
-import {
-  constants,
-  createHash,
-  createPublicKey,
-  createVerify,
-  type KeyObject,
-  verify,
-  X509Certificate,
-} from "node:crypto";
+import { constants, createHash, createPublicKey, createVerify, type KeyObject, verify } from "node:crypto";
 import { keepingRecent } from "../recent.ts";
 import type { Certificate } from "./certificate.ts";
 import { childrenOf, identifierOf } from "./der.ts";
@@ -56,7 +48,7 @@ export function keyOf({ publicKey }: Certificate): KeyObject {
   return createPublicKey({ key: Buffer.from(publicKey), type: "spki", format: "der" });
 }
 
-function isSignedWith({ raw, algorithm, signed, signature }: Certificate, key: KeyObject): boolean {
+function isSignedWith({ algorithm, signed, signature }: Certificate, key: KeyObject): boolean {
   const identifier = identifierOf(childrenOf(algorithm)[0]);
   const [keyType, hash = null] = ALGORITHMS.get(identifier) ?? [];
   if (keyType === undefined || key.asymmetricKeyType !== keyType) return false;
@@ -67,16 +59,7 @@ function isSignedWith({ raw, algorithm, signed, signature }: Certificate, key: K
     return PSS_HASHES.some(([hash, saltLength]) => verify(hash, signed, { key, padding, saltLength }, signature));
   }
   if (hash === "sha256" && namedCurve.includes("521")) return isSignatureOfShortHash(signature, signed, key);
-  return isQuicklyVerified(raw, key) || verify(hash, signed, key, signature);
-}
-
-/** Several times as fast as `verify`, but knows only the usual pairs of key and hash. */
-function isQuicklyVerified(raw: Uint8Array, key: KeyObject): boolean {
-  try {
-    return new X509Certificate(raw).verify(key);
-  } catch {
-    return false;
-  }
+  return verify(hash, signed, key, signature);
 }
 
 /**
