@@ -23,6 +23,7 @@ const packages = [
   "bcryptjs",
   "mysql2",
   "mysql2/promise",
+  "pako",
   "pg",
   "ws",
 ];
@@ -92,7 +93,8 @@ function specifierOf(path) {
 }
 
 function urlOf(path) {
-  // `require` finds the CommonJS entry of `ws`, whose exports an `import` cannot name.
-  const file = path === "ws" ? join(dirname(require.resolve(path)), "wrapper.mjs") : require.resolve(path);
+  // `require` finds the CommonJS entries of these, whose exports an `import` cannot name.
+  const entry = { pako: "pako.mjs", ws: "wrapper.mjs" }[path];
+  const file = entry === undefined ? require.resolve(path) : join(dirname(require.resolve(path)), entry);
   return pathToFileURL(file).href;
 }

@@ -70,6 +70,10 @@ async function handshake(
     throw new Error("the server chose an extension that was not offered");
   }
   deflate.accept(parameters);
+  if (deflate.params["server_no_context_takeover"] !== true) {
+    throw new Error("the server keeps a compression context between messages: turn ws_compression off");
+  }
+  library.useStatelessDeflate(deflate, "client");
   return deflate;
 }
 
@@ -82,7 +86,6 @@ class WebSocketClientConnection implements Connection {
   readonly tls: TlsInfo | undefined;
   receivedBytes = 0;
   readonly #inner: Connection;
-  readonly #deflate: PerMessageDeflate | undefined;
   /** Serializes the writes of data and control frames. */
   readonly #output: Duplex;
   readonly #sender: FrameSender;
@@ -101,7 +104,6 @@ class WebSocketClientConnection implements Connection {
     maxPayload: number,
   ) {
     this.#inner = inner;
-    this.#deflate = deflate;
     this.isDeflated = deflate !== undefined;
     this.local = inner.local;
     this.remote = inner.remote;
@@ -156,7 +158,6 @@ class WebSocketClientConnection implements Connection {
     const sent = completed("cannot close", (done) => this.#sender.close(NORMAL_CLOSURE, undefined, true, done));
     await withTimeLimit(sent, CLOSE_TIMEOUT, "cannot close").catch(() => {});
     this.#output.destroy();
-    this.#deflate?.cleanup();
     await this.#inner.close();
   }
 

@@ -1,2 +1,3 @@
 /** The package that reads and writes WebSocket frames. */
 export * from "npm:ws@8.23.4";
+export { useStatelessDeflate } from "./web_socket_deflate.ts";

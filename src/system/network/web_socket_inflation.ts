@@ -5,7 +5,7 @@
 import type { Duplex } from "node:stream";
 import type { Millis } from "../../protocol/units.ts";
 import type { Intake } from "./web_socket_intake.ts";
-import { DEFLATE_OPTIONS, type Inflater } from "./web_socket_library.ts";
+import { type DeflateExtension } from "./web_socket_library.ts";
 
 /** The most that a message inflates to while its connection is watched. A login with the largest will fits. */
 const MAX_WATCHED_MESSAGE = 128 * 1024;
@@ -22,28 +22,32 @@ let watchedTurn: Promise<unknown> = Promise.resolve();
 export class Inflation {
   /** The output so far. */
   bytes = 0;
-  readonly #inflater: Inflater;
+  readonly #inflater: DeflateExtension;
   readonly #maxMessage: number;
   #isWatched = false;
 
   /** `payloads` is paused while its reader lags. */
-  constructor(inflater: Inflater, payloads: Duplex, intake: Intake, onGrowth: () => void) {
+  constructor(inflater: DeflateExtension, payloads: Duplex, intake: Intake, onGrowth: () => void) {
     this.#inflater = inflater;
     this.#maxMessage = inflater._maxPayload;
     const decompress = inflater.decompress.bind(inflater);
+    let earlier = 0;
     inflater.decompress = (data, isLast, done) => {
+      // A message is inflated with its last fragment.
+      const size = earlier + data.length;
+      earlier = isLast ? 0 : size;
+      if (!isLast) return decompress(data, isLast, done);
       const inflate = (finished?: (bytes: number) => void) => {
         if (payloads.destroyed) return finished?.(0);
         decompress(data, isLast, (error, inflated) => {
           finished?.(inflated?.length ?? MAX_WATCHED_MESSAGE);
-          if (error === null && data.length > USUAL_LOGIN) forgetCallback(inflater);
           this.bytes += inflated?.length ?? 0;
           onGrowth();
           if (inflated === undefined || inflated.length < LARGE_OUTPUT) done(error, inflated);
           else setTimeout(done, inflated.length / LARGE_BYTES_PER_MILLI, error, inflated);
         });
       };
-      const begin = () => this.#isWatched ? inWatchedTurn(inflate) : intake.admitInflation(data.length, inflate);
+      const begin = () => this.#isWatched ? inWatchedTurn(inflate) : intake.admitInflation(size, inflate);
       if (payloads.isPaused()) payloads.once("resume", begin);
       else begin();
     };
@@ -51,16 +55,8 @@ export class Inflation {
 
   set isWatched(isWatched: boolean) {
     this.#isWatched = isWatched;
-    // The first compressed output allocates 256 KB for the connection.
-    this.#inflater._threshold = isWatched ? Infinity : DEFLATE_OPTIONS.threshold;
     this.#inflater._maxPayload = Math.min(this.#maxMessage, isWatched ? MAX_WATCHED_MESSAGE : Infinity);
   }
-}
-
-/** The package keeps its last callback, which keeps the last frame in memory while the connection is idle. */
-function forgetCallback({ _inflate: stream }: Inflater): void {
-  const key = stream && Object.getOwnPropertySymbols(stream).find(({ description }) => description === "callback");
-  if (stream && key) stream[key] = () => {};
 }
 
 /** A turn ends on time even if its inflation never finishes. */

@@ -15,7 +15,7 @@ export interface WebSocketEnd {
   /** The names of the negotiated extensions. */
   readonly extensions: string;
   /** Not public in the package, which has no other way to limit or observe inflation. A test depends on it. */
-  readonly _extensions: { readonly "permessage-deflate"?: Inflater };
+  readonly _extensions: { readonly "permessage-deflate"?: DeflateExtension };
   readonly _receiver: FrameReceiver;
   close(code: number): void;
   once(event: "close", listener: () => void): void;
@@ -43,12 +43,12 @@ export interface FrameReceiver extends Writable {
   flushConsumedBuffers(): void;
 }
 
-export interface Inflater {
-  readonly _inflate: Record<symbol, unknown> | null;
+export interface DeflateExtension {
+  /** The negotiated parameters. */
+  readonly params: Readonly<Record<string, unknown>>;
   _maxPayload: number;
-  /** A smaller message is sent uncompressed. */
-  _threshold: number;
   decompress(data: Uint8Array, isLast: boolean, done: (error: Error | null, inflated?: Uint8Array) => void): void;
+  compress(data: Uint8Array, isLast: boolean, done: (error: null, deflated: Uint8Array) => void): void;
 }
 
 export interface UpgradeRequest {
@@ -63,11 +63,10 @@ interface WebSocketServer {
   handleUpgrade(request: UpgradeRequest, stream: Duplex, rest: Uint8Array, done: (socket: WebSocketEnd) => void): void;
 }
 
-export interface PerMessageDeflate {
+export interface PerMessageDeflate extends DeflateExtension {
   offer(): object;
   /** Throws if the server's parameters are not acceptable. */
   accept(parameters: unknown): void;
-  cleanup(): void;
 }
 
 type Sent = (error?: Error | null) => void;
@@ -84,6 +83,7 @@ export interface WebSocketLibrary {
   readonly Receiver: new (options: object) => FrameReceiver;
   readonly Sender: new (stream: Duplex, extensions: object) => FrameSender;
   readonly extension: { format(extensions: object): string; parse(field: string): Record<string, unknown> };
+  useStatelessDeflate(extension: DeflateExtension, side: "client" | "server"): void;
   createWebSocketStream(socket: WebSocketEnd): Duplex;
 }
 

@@ -131,6 +131,8 @@ function upgrade(
         payloads.destroy();
       });
     }
+    const deflate = socket._extensions["permessage-deflate"];
+    if (deflate !== undefined) library.useStatelessDeflate(deflate, "server");
     const payloads = library.createWebSocketStream(socket);
     handshake.resolve(new WebSocketConnection(handshake, socket, payloads));
   });
