@@ -11,6 +11,7 @@ export interface BcryptRequest {
   readonly id: number;
   readonly password: string;
   readonly hash: string;
+  readonly bytes?: Uint8Array | undefined;
 }
 
 export interface BcryptResult {
@@ -19,17 +20,23 @@ export interface BcryptResult {
 }
 
 /** Whether the password matches the hash. A corrupt hash matches nothing. */
-export async function sameAsHash({ password, hash }: BcryptRequest): Promise<boolean> {
+export async function sameAsHash({ password, hash, bytes }: BcryptRequest): Promise<boolean> {
   const mosquitto = parseMosquittoHash(hash);
-  if (mosquitto !== undefined) return sameAsMosquittoHash(password, mosquitto);
+  if (mosquitto !== undefined) {
+    const whole = bytes ?? Buffer.from(password);
+    // Mosquitto ends a password at a zero byte, which some devices send.
+    const end = whole.indexOf(0);
+    return sameAsMosquittoHash(whole, mosquitto) ||
+      (end >= 0 && sameAsMosquittoHash(whole.subarray(0, end), mosquitto));
+  }
   // The library knows every prefix except the rare `$2x$`, which the Go server treats like the others.
   return await bcrypt.compare(password, hash.replace(/^\$2x\$/, "$2b$")).catch(() => false);
 }
 
-function sameAsMosquittoHash(password: string, { rounds, salt, digest }: MosquittoHash): boolean {
+function sameAsMosquittoHash(password: Uint8Array, { rounds, salt, digest }: MosquittoHash): boolean {
   const [saltBytes, wanted] = [Buffer.from(salt, "base64"), Buffer.from(digest, "base64")];
   const computed = rounds === undefined
     ? createHash("sha512").update(password).update(saltBytes).digest()
-    : pbkdf2Sync(Buffer.from(password), saltBytes, rounds, wanted.length, "sha512");
+    : pbkdf2Sync(password, saltBytes, rounds, wanted.length, "sha512");
   return timingSafeEqual(computed, wanted);
 }

@@ -25,8 +25,8 @@ class BcryptThread implements PasswordHasher {
   #lastId = 0;
   readonly #waiting = new Map<number, Waiting>();
 
-  compare(password: string, hash: string): Promise<boolean> {
-    const question = { id: ++this.#lastId, password, hash };
+  compare(password: string, hash: string, bytes?: Uint8Array): Promise<boolean> {
+    const question = { id: ++this.#lastId, password, hash, bytes };
     if (this.#failed) return sameAsHash(question);
     return new Promise((resolve) => {
       this.#waiting.set(question.id, { question, resolve });

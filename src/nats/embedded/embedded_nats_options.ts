@@ -107,6 +107,8 @@ export interface AuthorizationOptions {
   readonly noAuthUser?: string;
   /** Without `noAuthUser`: admits connections without credentials, as no user. */
   readonly anonymous?: Pick<UserOptions, "account">;
+  /** Whether a connection with wrong credentials is admitted as one without any. */
+  readonly ignoresWrongLogins?: boolean;
   /** Whether credentials are required even if none are configured here. */
   readonly isClosed?: boolean;
   /** The common name of a certificate selects the user. With `unlisted` it need not be one of `users`. */

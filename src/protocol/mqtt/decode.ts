@@ -206,7 +206,7 @@ function readConnect(reader: FieldReader, onVersion?: (version: Version) => void
     clientId: reader.text(),
     will: has(0x04) ? readWill(reader, flags, version) : undefined,
     user: hasField(0x80) ? reader.text() : "",
-    password: textOf(hasField(0x40) ? reader.binary() : NOTHING),
+    ...passwordOf(hasField(0x40) ? reader.binary() : NOTHING),
     sessionExpiry: version < 5 && !cleanStart ? NEVER_EXPIRES : numberIn(properties, Property.sessionExpiry) ?? 0,
     receiveMaximum: positive(properties, Property.receiveMaximum) ?? PACKET_ID_MAX,
     maxPacketSize: positive(properties, Property.maximumPacketSize) ?? Infinity,
@@ -227,4 +227,10 @@ function readWill(reader: FieldReader, flags: number, version: Version): Connect
     lifetime: numberIn(properties, Property.messageExpiry),
     delay: numberIn(properties, Property.willDelay) ?? 0,
   };
+}
+
+/** A password is binary data. */
+function passwordOf(bytes: Uint8Array): Pick<ConnectPacket, "password" | "passwordBytes"> {
+  const password = textOf(bytes);
+  return { password, ...(password.includes("\uFFFD") && { passwordBytes: bytes.slice() }) };
 }

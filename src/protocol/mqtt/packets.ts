@@ -79,6 +79,8 @@ export interface ConnectPacket {
   readonly keepAlive: number;
   readonly user: string;
   readonly password: string;
+  /** Set if the password is not UTF-8. */
+  readonly passwordBytes?: Uint8Array;
   readonly will: (Content & { readonly delay: number }) | undefined;
   readonly sessionExpiry: number;
   readonly receiveMaximum: number;

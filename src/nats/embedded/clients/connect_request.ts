@@ -11,6 +11,7 @@ export class ConnectRequest {
   noResponders = false;
   user = "";
   password = "";
+  passwordBytes: Uint8Array | undefined = undefined;
   token = "";
   nkey = "";
   signature = "";

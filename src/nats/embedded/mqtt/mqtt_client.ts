@@ -129,7 +129,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   #connect(packet: ConnectPacket): void {
     this.maxPacketSize = packet.maxPacketSize;
     this.mqttClientId = packet.clientId || this.#port.uniqueId();
-    Object.assign(this.request, { user: packet.user, password: packet.password });
+    Object.assign(this.request, { user: packet.user, password: packet.password, passwordBytes: packet.passwordBytes });
     this.introduced();
     if (this.isSurplus) return this.fail("maximum connections exceeded", "Maximum Connections Exceeded");
     const refusal = connectRefusal(packet, this.#port.options);

@@ -32,6 +32,8 @@ export type ConnectionType = "STANDARD" | "WEBSOCKET" | "LEAFNODE" | "LEAFNODE_W
 export interface Credentials {
   readonly user: string;
   readonly password: string;
+  /** The password of an MQTT client, if its text loses bytes. It is also its token. */
+  readonly passwordBytes?: Uint8Array | undefined;
   readonly token: string;
   readonly nkey: string;
   /** The signature of the nonce, by `nkey` or by the subject of the JWT. */

@@ -10,7 +10,7 @@ import {
   type StoredLogin,
 } from "./admission.ts";
 import type { AuthorizationOptions, NkeyUserOptions, PermissionRules, UserOptions } from "../embedded_nats_options.ts";
-import { type Awaitable, isLater } from "../../../protocol/units.ts";
+import { andThen, type Awaitable, isLater } from "../../../protocol/units.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 import type { PeerCertificate } from "../../../ports/network.ts";
@@ -89,6 +89,22 @@ export class Authorization implements Authenticator {
 
   /** Returns a promise if a hash or a signature must be computed. */
   check(attempt: LoginAttempt): Awaitable<Admission | undefined> {
+    const admission = this.#check(attempt);
+    if (this.#options.ignoresWrongLogins !== true) return admission;
+    return andThen(admission, (admitted) => admitted ?? this.#asGuest(attempt));
+  }
+
+  /** The user of another account is refused, because its messages would go to the wrong one. */
+  #asGuest(attempt: LoginAttempt): Admission | undefined {
+    const [guest, named] = [this.#guest, this.#users.get(attempt.request.user)];
+    if (guest === undefined || this.#mapsCertificates) return undefined;
+    const isForeign = named !== undefined && named.barred !== true &&
+      this.#deps.account(named.account) !== this.#deps.account(guest.account);
+    const isAdmitted = !isForeign && mayLogIn(guest, attempt) && !this.#lacksCertificate(attempt);
+    return isAdmitted ? this.#admit(guest, guest.user) : undefined;
+  }
+
+  #check(attempt: LoginAttempt): Awaitable<Admission | undefined> {
     if (!this.configured) return this.#lacksCertificate(attempt) ? undefined : this.anonymous();
     const { request } = attempt;
     const guest = this.#guest;
@@ -205,7 +221,8 @@ export class Authorization implements Authenticator {
     attempt: LoginAttempt,
   ): Awaitable<Admission | undefined> {
     if (configured === "" && this.#lacksCertificate(attempt)) return undefined;
-    const same = configured === attempt.matchedHash || samePassword(configured, given, this.#deps.passwords!);
+    const same = configured === attempt.matchedHash ||
+      samePassword(configured, given, this.#deps.passwords!, attempt.request.passwordBytes);
     const matched = isHash(configured) ? { matchedHash: configured } : {};
     const admission = (right: boolean) => right ? { ...this.#admit(user, user.user), ...matched } : undefined;
     return isLater(same) ? same.then(admission) : admission(same);

@@ -4,8 +4,13 @@ import { isHash } from "../../../protocol/accounts/password_hashes.ts";
 import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 
 /** Whether `given` matches the configured secret. A hash is compared asynchronously, and never matches its own text. */
-export function samePassword(configured: string, given: string, hasher: PasswordHasher): Awaitable<boolean> {
-  return isHash(configured) ? hasher.compare(given, configured) : equal(configured, given);
+export function samePassword(
+  configured: string,
+  given: string,
+  hasher: PasswordHasher,
+  bytes?: Uint8Array,
+): Awaitable<boolean> {
+  return isHash(configured) ? hasher.compare(given, configured, bytes) : equal(configured, given);
 }
 
 /** Compares in constant time. */
