@@ -15,6 +15,7 @@ import type {
 } from "../ports/message_bus.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { DiskStall } from "./disk_stall.ts";
+import type { Provenance } from "../protocol/provenance.ts";
 
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -29,6 +30,7 @@ export class PausableBus implements MessageBus {
   readonly isHeard?: NonNullable<MessageBus["isHeard"]>;
   readonly hasLiteralSubscriber?: NonNullable<MessageBus["hasLiteralSubscriber"]>;
   readonly isHeardAfar?: NonNullable<MessageBus["isHeardAfar"]>;
+  readonly isMember?: NonNullable<MessageBus["isMember"]>;
   readonly push?: NonNullable<MessageBus["push"]>;
   readonly relax?: NonNullable<MessageBus["relax"]>;
   readonly caughtUp?: NonNullable<MessageBus["caughtUp"]>;
@@ -50,6 +52,7 @@ export class PausableBus implements MessageBus {
       this.hasLiteralSubscriber = (subject, queue) => inner.hasLiteralSubscriber!(subject, queue);
     }
     if (inner.isHeardAfar !== undefined) this.isHeardAfar = (subject) => inner.isHeardAfar!(subject);
+    if (inner.isMember !== undefined) this.isMember = inner.isMember.bind(inner);
     if (inner.push !== undefined) this.push = () => inner.push!();
     if (inner.relax !== undefined) this.relax = (relaxed) => inner.relax!(relaxed);
     if (inner.caughtUp !== undefined) this.caughtUp = (subject) => inner.caughtUp!(subject);
@@ -117,33 +120,54 @@ export class PausableBus implements MessageBus {
     });
   }
 
-  publish(subject: SubjectBytes, payload: Uint8Array, start = 0, end = payload.length): boolean {
-    if (!this.#stall.isOn) return this.#inner.publish(subject, payload, start, end);
+  publish(
+    subject: SubjectBytes,
+    payload: Uint8Array,
+    start = 0,
+    end = payload.length,
+    provenance?: Provenance,
+  ): boolean {
+    if (!this.#stall.isOn) return this.#inner.publish(subject, payload, start, end, provenance);
     const [to, bytes] = [subject.slice(), payload.slice(start, end)];
-    this.#stall.enter(() => void this.#inner.publish(to, bytes));
+    this.#stall.enter(() => void this.#inner.publish(to, bytes, 0, bytes.length, provenance));
     return true;
   }
 
-  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
-    if (!this.#stall.isOn) return this.#inner.publishRequest(subject, reply, payload);
+  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array, provenance?: Provenance): boolean {
+    if (!this.#stall.isOn) return this.#inner.publishRequest(subject, reply, payload, provenance);
     const [to, replyFor, bytes] = [subject.slice(), reply.slice(), payload.slice()];
-    this.#stall.enter(() => void this.#inner.publishRequest(to, replyFor, bytes));
+    this.#stall.enter(() => void this.#inner.publishRequest(to, replyFor, bytes, provenance));
     return true;
   }
 
-  readonly #publishAs: NonNullable<MessageBus["publishAs"]> = (to, subject, reply, payload, start, data, end) => {
-    if (!this.#stall.isOn) return this.#inner.publishAs!(to, subject, reply, payload, start, data, end);
+  readonly #publishAs: NonNullable<MessageBus["publishAs"]> = (
+    to,
+    subject,
+    reply,
+    payload,
+    start,
+    data,
+    end,
+    provenance,
+  ) => {
+    if (!this.#stall.isOn) return this.#inner.publishAs!(to, subject, reply, payload, start, data, end, provenance);
     const [listener, shown, replyFor, bytes] = [to.slice(), subject.slice(), reply.slice(), payload.slice(start, end)];
     this.#stall.enter(() =>
-      void this.#inner.publishAs!(listener, shown, replyFor, bytes, 0, data - start, end - start)
+      void this.#inner.publishAs!(listener, shown, replyFor, bytes, 0, data - start, end - start, provenance)
     );
     return true;
   };
 
-  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
+  request(
+    subject: string,
+    payload: Uint8Array,
+    timeout: Millis,
+    further?: FurtherReplies,
+    provenance?: Provenance,
+  ): Promise<BusReply> {
     const paused = further &&
       { ...further, receive: (reply: Uint8Array) => this.#stall.enter(() => further.receive(reply)) };
-    return this.#stall.after(this.#inner.request(subject, payload, timeout, paused));
+    return this.#stall.after(this.#inner.request(subject, payload, timeout, paused, provenance));
   }
 
   flush(): Promise<void> {

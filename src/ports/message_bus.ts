@@ -5,6 +5,7 @@
  * were acknowledged meanwhile.
  */
 import type { Millis } from "../protocol/units.ts";
+import type { Provenance } from "../protocol/provenance.ts";
 
 /**
  * A received message, as offsets into a buffer that has the subject, reply subject, headers and payload in this order.
@@ -68,6 +69,8 @@ export interface MessageBus {
   readonly maxPayload: number;
   /** Where NATS clients reach this bus, e.g. `nats://127.0.0.1:4222`; for the log and the monitoring pages. */
   readonly url: string;
+  /** The id of the external NATS server that this bus is connected to. */
+  readonly serverId?: string;
   /** Absent if no network is involved. */
   readonly way?: NatsEndpoint | undefined;
 
@@ -81,11 +84,12 @@ export interface MessageBus {
    * Sends `payload[start, end)`, copied before the call returns; goes out at the end of the turn at the latest.
    * Returns `false`, and sends nothing, when disconnected or larger than `maxPayload`, or when `subject` cannot be
    * published to (empty, white space, wildcards). Every method refuses whitespace in every subject and reply subject.
+   * Only the embedded server observes `provenance`, which every method that sends accepts.
    */
-  publish(subject: SubjectBytes, payload: Uint8Array, start?: number, end?: number): boolean;
+  publish(subject: SubjectBytes, payload: Uint8Array, start?: number, end?: number, provenance?: Provenance): boolean;
 
   /** As {@link publish}, with a reply subject. */
-  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean;
+  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array, provenance?: Provenance): boolean;
 
   /**
    * Delivers a message to the subscribers of `to`, who see it under `subject`. `payload[start, data)` is the headers
@@ -103,6 +107,7 @@ export interface MessageBus {
     start: number,
     data: number,
     end: number,
+    provenance?: Provenance,
   ): boolean;
 
   /** Whether the subject currently has a subscriber. Absent if the bus cannot know. */
@@ -114,6 +119,9 @@ export interface MessageBus {
    */
   hasLiteralSubscriber?(subject: SubjectBytes, queue: string): boolean;
 
+  /** Whether this is the id of the embedded server, or of one that it has a route to. */
+  isMember?(serverId: string): boolean;
+
   /** Whether the subject has a subscriber beyond a leaf connection. Absent if the bus cannot know. */
   isHeardAfar?(subject: SubjectBytes): boolean;
 
@@ -124,7 +132,13 @@ export interface MessageBus {
    * Publishes with a private reply subject and waits for the first reply. Never rejects. A bus with {@link publishAs}
    * accepts wildcard tokens in `subject`, because a JetStream API subject can end with a filter.
    */
-  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply>;
+  request(
+    subject: string,
+    payload: Uint8Array,
+    timeout: Millis,
+    further?: FurtherReplies,
+    provenance?: Provenance,
+  ): Promise<BusReply>;
 
   /**
    * Resolves when NATS has processed everything sent before, subscriptions included; rejects when the connection breaks.

@@ -110,7 +110,7 @@ export interface MqttHost extends RightsSource {
   /** Receives the messages for which the account's NATS clients and consumers ask for QoS 1. */
   servePublishes(account: string, handler: NatsPublishHandler): Cancel;
   /** `handler` returns whether the message has a recipient. */
-  tap(account: string, handler: (message: MqttMessage) => boolean): AccountTap;
+  tap(account: string, handler: (message: MqttMessage, isServerReply: boolean) => boolean): AccountTap;
 }
 
 /** A session's queue that is at a limit, or near one. */

@@ -53,6 +53,12 @@ export function adminSubject(clusterId: string, command: AdminCommand | ">"): st
   return `_STAN.admin.${clusterId}.${command}`;
 }
 
+/**
+ * A payload that begins with this is a probe: every server that would execute the command only names itself. The id of the
+ * caller's NATS server follows. A probe is no JSON, so earlier releases refuse it, and name themselves too.
+ */
+export const PROBE = "?";
+
 /** The fields that every reply has. */
 export interface ReplyHead {
   /** The server that replies. */
@@ -60,6 +66,10 @@ export interface ReplyHead {
   /** A long reply is split into parts, numbered from 0. `more` is set on all but the last. */
   readonly part: number;
   readonly more?: true;
+  /** For a probe: the caller is connected to a node of this cluster. */
+  readonly is_local?: true;
+  /** For a probe: the server's NATS URL, by which an operator recognizes it. */
+  readonly place?: string;
   /** Other servers own other channels and reply too. */
   readonly shared?: true;
   /**

@@ -3,10 +3,10 @@
  * executes them is loaded with the first one, or when a restore was left unfinished.
  */
 import type { BusSubscription, Inbound, MessageBus } from "../ports/message_bus.ts";
-import { adminSubject } from "../protocol/administration.ts";
+import { adminSubject, PROBE, type ReplyHead } from "../protocol/administration.ts";
 import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
-import { copyOf } from "./publish/mod.ts";
+import { copyOf, replyTo } from "./publish/mod.ts";
 import type { AdminCaller, Administration, AdministrationDependencies } from "./admin/mod.ts";
 import { UserBus, type UserBusOptions } from "./user_bus.ts";
 
@@ -67,6 +67,9 @@ export class AdminEndpoint {
     this.#subscriptions ??= this.#accounts.map((account) =>
       account.commands.subscribe(subject, (message) => {
         const { buffer, subjectStart, subjectEnd } = message;
+        if (buffer[message.payloadStart] === PROBE.charCodeAt(0) && message.payloadEnd > message.payloadStart) {
+          return this.#identify(message, account);
+        }
         const command = new TextDecoder().decode(buffer.subarray(subjectStart + commandStart, subjectEnd));
         // Further commands are dropped; the sender retries.
         if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message), account);
@@ -81,6 +84,18 @@ export class AdminEndpoint {
     for (const subscription of this.#subscriptions ?? []) subscription.unsubscribe();
     this.#subscriptions = undefined;
     this.#loaded?.endSessions();
+  }
+
+  /** Replies before the module is loaded, because the caller waits only briefly for a second cluster. */
+  #identify(probe: Inbound, { commands, replies }: AdminAccount): void {
+    const { serverId: server, partitions, outbound } = this.#deps;
+    const caller = new TextDecoder().decode(probe.buffer.subarray(probe.payloadStart + PROBE.length, probe.payloadEnd));
+    const head: ReplyHead = {
+      ...{ server, part: 0, place: commands.url },
+      ...(partitions === undefined ? commands.isMember?.(caller) === true && { is_local: true } : { shared: true }),
+    };
+    const [to, bytes] = [replyTo(probe), new TextEncoder().encode(JSON.stringify(head))];
+    outbound.replyWhenLeased(() => to !== undefined && outbound.leading && replies.publish(to, bytes));
   }
 
   async #handle(command: string, message: Inbound, caller: AdminCaller): Promise<void> {

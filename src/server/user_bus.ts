@@ -1,7 +1,8 @@
 /**
  * The bus of every part that acts for users. Users choose reply subjects, inboxes, deliver subjects, republish destinations
- * and stream subjects, but the server sends and subscribes with its own permissions. This wrapper keeps two invariants:
+ * and stream subjects, but the server sends and subscribes with its own permissions. This wrapper keeps three invariants:
  *
+ * - What is sent through it is a reply, unless the caller gives another provenance.
  * - Nothing sent through it reaches a subject on which a server takes commands.
  * - No subscription made through it receives admin or Raft messages.
  */
@@ -24,6 +25,7 @@ import {
   overlapsPrivateSubjects,
 } from "../protocol/subjects/reserved_subjects.ts";
 import type { Millis } from "../protocol/units.ts";
+import { type Provenance, REPLY } from "../protocol/provenance.ts";
 
 export interface UserBusOptions {
   /** Receives a line for each dropped message. */
@@ -63,12 +65,12 @@ export class UserBus implements MessageBus {
     this.#refusals = refusals;
     this.#isJetStreamClient = isJetStreamClient;
     if (inner.publishAs !== undefined) {
-      this.publishAs = (to, subject, reply, payload, start, data, end) => {
+      this.publishAs = (to, subject, reply, payload, start, data, end, provenance = REPLY) => {
         const isPermitted = this.#permits(
           to,
           isJetStreamClient && reply.length === 0 && data === end && isFlowControl(to),
         );
-        return isPermitted && inner.publishAs!(to, subject, reply, payload, start, data, end);
+        return isPermitted && inner.publishAs!(to, subject, reply, payload, start, data, end, provenance);
       };
     }
     for (const name of FORWARDED) {
@@ -100,19 +102,38 @@ export class UserBus implements MessageBus {
     }, stream);
   }
 
-  publish(subject: SubjectBytes, payload: Uint8Array, start?: number, end?: number): boolean {
-    return this.#permits(subject, this.#isJetStreamClient) && this.#inner.publish(subject, payload, start, end);
+  publish(
+    subject: SubjectBytes,
+    payload: Uint8Array,
+    start?: number,
+    end?: number,
+    provenance: Provenance = REPLY,
+  ): boolean {
+    return this.#permits(subject, this.#isJetStreamClient) &&
+      this.#inner.publish(subject, payload, start, end, provenance);
   }
 
-  publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
-    return this.#permits(subject, this.#isJetStreamClient) && this.#inner.publishRequest(subject, reply, payload);
+  publishRequest(
+    subject: SubjectBytes,
+    reply: SubjectBytes,
+    payload: Uint8Array,
+    provenance: Provenance = REPLY,
+  ): boolean {
+    return this.#permits(subject, this.#isJetStreamClient) &&
+      this.#inner.publishRequest(subject, reply, payload, provenance);
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
+  request(
+    subject: string,
+    payload: Uint8Array,
+    timeout: Millis,
+    further?: FurtherReplies,
+    provenance: Provenance = REPLY,
+  ): Promise<BusReply> {
     if (!this.#permits(encoder.encode(subject), this.#isJetStreamClient)) {
       return Promise.resolve({ kind: "no responders" });
     }
-    return this.#inner.request(subject, payload, timeout, further);
+    return this.#inner.request(subject, payload, timeout, further, provenance);
   }
 
   flush(): Promise<void> {

@@ -3,15 +3,22 @@ import type { Options } from "../../config/mod.ts";
 import { sleep } from "../../ports/clock.ts";
 import type { MessageBus } from "../../ports/message_bus.ts";
 import { besideOptions, connectBeside, placeBeside } from "../../compose/plugins/external_nats.ts";
-import { type AdminCommand, adminSubject, type ChannelServer, type ReplyHead } from "../../protocol/administration.ts";
+import {
+  type AdminCommand,
+  adminSubject,
+  type ChannelServer,
+  PROBE,
+  type ReplyHead,
+} from "../../protocol/administration.ts";
 import { StartFailed } from "../../protocol/errors.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { System } from "../../compose/mod.ts";
 import { CommandFailed } from "../command.ts";
 import { PermissionErrors } from "./permission_errors.ts";
-import { ScatterGather } from "./scatter_gather.ts";
+import { ScatterGather, type ScatterGatherOptions } from "./scatter_gather.ts";
 import { absenceOf, Responders, type ResponderScope } from "./responders.ts";
+import { addresseeOf } from "./addressee.ts";
 
 const PAUSE: Millis = 250;
 /** The exit code if no server was reachable or none replied. */
@@ -88,6 +95,8 @@ export class AdminClient {
   readonly #nuid: Nuid;
   readonly #denials: PermissionErrors;
   readonly #without: readonly string[];
+  /** See {@link addresseeOf}; `undefined` until a server has replied to a probe. */
+  #addressee: string | undefined;
 
   /** Connects as the server with these options would. Rejects with CommandFailed. */
   static async open({ options, system, wait, waitsForNats, without }: AdminClientOptions): Promise<AdminClient> {
@@ -142,17 +151,17 @@ export class AdminClient {
 
   /** Returns the reply of the one responsible server. Rejects with CommandFailed, also if the server refuses. */
   async ask<T extends object>(command: AdminCommand, request: object, bytes?: Uint8Array): Promise<AdminReply<T>> {
-    return accepted((await this.#ask<T>(command, payloadOf(request, bytes), { wanted: "one" })).responses);
+    return accepted((await this.#ask<T>(command, { request, bytes }, { wanted: "one" })).responses);
   }
 
   /** Like {@link ask}, but retries quickly: the server may step down and leave the reply to its successor. */
   async askSuccessor<T extends object>(command: AdminCommand, request: object): Promise<AdminReply<T>> {
-    return accepted((await this.#ask<T>(command, payloadOf(request), { wanted: "one" }, PAUSE)).responses);
+    return accepted((await this.#ask<T>(command, { request }, { wanted: "one" }, PAUSE)).responses);
   }
 
   /** Returns how many payload bytes fit into a request after its JSON object. */
   maxPayloadFor(request: object): number {
-    return this.#bus.maxPayload - payloadOf(request).length - 1;
+    return this.#bus.maxPayload - payloadOf({ ...request, addressee: this.#addressee || undefined }).length - 1;
   }
 
   /**
@@ -174,7 +183,7 @@ export class AdminClient {
     channels: readonly string[],
   ): Promise<readonly AdminReply<T>[]> {
     const scope = { wanted: "all", channels, without: this.#without } as const;
-    const { responses, missing } = await this.#ask<T>(command, payloadOf(request), scope);
+    const { responses, missing } = await this.#ask<T>(command, { request }, scope);
     return complete({ responses: responses.filter(({ error }) => !error?.startsWith(UNKNOWN_COMMAND)), missing });
   }
 
@@ -189,27 +198,47 @@ export class AdminClient {
     request: object,
     scope: ResponderScope,
   ): Promise<Present<T>> {
-    const present = await this.#ask<T>(command, payloadOf(request), { ...scope, without: this.#without });
+    const present = await this.#ask<T>(command, { request }, { ...scope, without: this.#without });
     accepted(present.responses);
     return present;
   }
 
   async #ask<T extends object>(
     command: AdminCommand,
-    request: Uint8Array,
+    { request, bytes }: { readonly request: object; readonly bytes?: Uint8Array | undefined },
     scope: ResponderScope,
     timeout?: Millis,
   ): Promise<Present<T>> {
-    const { clock } = this.#system;
     const subject = adminSubject(this.clusterId, command);
-    const responders = new Responders(scope, clock.now());
-    const inbox = `_INBOX.${this.#nuid.next()}`;
-    const gather = new ScatterGather({ bus: this.#bus, clock, inbox, timeout, denials: this.#denials }, responders);
-    await gather.run(subject, request, this.#wait);
-    const { responses, missing } = responders;
+    const payload = () => payloadOf({ ...request, addressee: this.#addressee || undefined }, bytes);
+    const probe = async (wait: Millis) => {
+      const question = encoder.encode(PROBE + (this.#bus.serverId ?? ""));
+      const { responses } = await this.#gather(subject, question, { wanted: "clusters" }, { wait });
+      if (responses.length > 0) this.#addressee = addresseeOf(this.clusterId, responses);
+      return payload();
+    };
+    if (this.#addressee === undefined) await probe(this.#wait);
+    // Another server may have become the leader.
+    const retries = { wait: this.#wait, timeout, renew: this.#addressee === "" ? undefined : probe };
+    const { responses, missing } = this.#addressee === undefined
+      ? { responses: [], missing: [] }
+      : await this.#gather(subject, payload(), scope, retries);
     if (responses.length > 0) return { responses: responses as AdminReply<T>[], missing };
     if (this.#denials.denial !== undefined) throw this.#denials.denial;
     throw new CommandFailed(this.#silence, false, NO_REPLY);
+  }
+
+  async #gather(
+    subject: string,
+    request: Uint8Array,
+    scope: ResponderScope,
+    { wait, ...retries }: { readonly wait: Millis } & Pick<ScatterGatherOptions, "timeout" | "renew">,
+  ): Promise<Responders> {
+    const { clock } = this.#system;
+    const responders = new Responders(scope, clock.now());
+    const parts = { bus: this.#bus, clock, inbox: `_INBOX.${this.#nuid.next()}`, denials: this.#denials, ...retries };
+    await new ScatterGather(parts, responders).run(subject, request, wait);
+    return responders;
   }
 
   get #silence(): string {

@@ -6,8 +6,11 @@ import { firstOverlap } from "../../protocol/subjects/subjects.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { shown } from "./table.ts";
 
-/** "one": the responsible server. "those there": every server that replies soon. "all": no server may be missing. */
-export type Wanted = "one" | "those there" | "all";
+/**
+ * "one": the responsible server. "those there": every server that replies soon. "all": no server may be missing.
+ * "clusters": a server of each cluster that replies soon to a probe.
+ */
+export type Wanted = "one" | "those there" | "all" | "clusters";
 
 export interface ResponderScope {
   readonly wanted: Wanted;
@@ -82,6 +85,10 @@ export class Responders {
   get waitUntil(): Millis {
     const { wanted } = this.#scope;
     if (this.#responses.size === 0) return Infinity;
+    if (wanted === "clusters") {
+      if (this.responses.some(({ is_local: isLocal }) => isLocal === true)) return -Infinity;
+      return this.#lastNews + QUIET + Math.min(this.#lastNews - this.#askedAt, QUIET);
+    }
     if (wanted === "one" || this.responses.every(({ shared }) => shared !== true)) return -Infinity;
     const quietAt = this.#lastNews + QUIET + QUIET_SHARES * (this.#lastNews - this.#askedAt);
     const isOld = this.responses.some(({ shared, servers }) => shared === true && servers === undefined);

@@ -20,6 +20,8 @@ export interface ScatterGatherOptions {
   readonly inbox: string;
   /** The time before a retry. */
   readonly timeout?: Millis | undefined;
+  /** Returns the request for a retry, within the time that is left. */
+  readonly renew?: ((wait: Millis) => Promise<Uint8Array>) | undefined;
   /** `denied` is called if NATS denies the request. */
   readonly denials: Pick<PermissionErrors, "denied">;
 }
@@ -51,6 +53,11 @@ export class ScatterGather {
     while (clock.now() < this.#responders.waitUntil && !isDenied) {
       if (clock.now() >= this.#askAt) {
         if (this.#rounds.length > 0 && clock.now() >= end) break;
+        if (this.#rounds.length > 0 && this.#options.renew !== undefined) {
+          const { denied } = denials;
+          request = await this.#options.renew(end - clock.now()).finally(() => denials.denied = denied);
+          if (clock.now() >= this.#responders.waitUntil) break;
+        }
         const reply = encoder.encode(`${inbox}.${this.#rounds.length}`);
         this.#rounds.push(new Round());
         const isSent = bus.publishRequest(encoder.encode(subject), reply, request);

@@ -129,6 +129,10 @@ class ClientBus implements MessageBus {
     return this.#plane.maxPayload;
   }
 
+  get serverId(): string {
+    return this.#plane.serverId;
+  }
+
   get url(): string {
     return `nats://${this.#servers.getCurrentServer()}`;
   }

@@ -36,6 +36,8 @@ interface Listening {
 export class DataPlane {
   /** The server's maximum payload, in bytes. */
   maxPayload = 1024 * 1024;
+  /** From the last INFO. */
+  serverId = "";
   readonly #subscriptions = new Map<number, Listening>();
   readonly #encoder = new TextEncoder();
   #nextSid = 1;

@@ -189,6 +189,7 @@ export class NatsTransport implements Transport {
     if (letter === 0x69) {
       const info = parseInfo(line);
       if (info === undefined) return this.#fail(protocolError(line));
+      this.#deps.plane.serverId = String(info.server_id ?? "");
       if (info.max_payload > 0) this.#deps.plane.maxPayload = info.max_payload;
     }
     this.#lines.push(line);

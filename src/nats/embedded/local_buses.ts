@@ -37,6 +37,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
     ports: () => ClientPorts,
     load: (account: string) => void,
     describe: (origin: object) => object | undefined,
+    readonly isMember: (serverId: string) => boolean,
   ) {
     super(server);
     this.#describe = describe;

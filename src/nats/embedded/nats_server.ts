@@ -63,6 +63,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       () => clients.clientPorts,
       (name) => authority.load(name),
       (origin) => requesterOf(origin, true),
+      (id) => id === this.serverId || this.routes.list().some(({ remoteId }) => remoteId === id),
     );
     const authority: Authority = this.#authority = new Authority(this, {
       operatorMode: ports.operatorMode,

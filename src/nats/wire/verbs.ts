@@ -22,6 +22,7 @@ export const Verb = {
   LeafHeaderMessage: 17,
   LeafSubscribe: 18,
   LeafUnsubscribe: 19,
+  Provenance: 20,
 } as const;
 
 /** One of {@link Verb}. */
@@ -86,6 +87,7 @@ export const clientVerbs: readonly VerbRule[] = [
 /** What another server may send on a route. */
 export const routeVerbs: readonly VerbRule[] = [
   ...shared,
+  rule("prov", Verb.Provenance, Shape.Arguments, 1),
   rule("rmsg", Verb.RouteMessage, Shape.Payload, 3),
   rule("hmsg", Verb.RouteHeaderMessage, Shape.HeaderPayload, 4),
   rule("rs+", Verb.RouteSubscribe, Shape.Arguments, 2, 4),
@@ -100,6 +102,7 @@ export const routeVerbs: readonly VerbRule[] = [
 /** What another server may send on a leaf connection. */
 export const leafVerbs: readonly VerbRule[] = [
   ...shared,
+  rule("prov", Verb.Provenance, Shape.Arguments, 1),
   rule("lmsg", Verb.LeafMessage, Shape.Payload, 2),
   rule("hmsg", Verb.LeafHeaderMessage, Shape.HeaderPayload, 3),
   rule("ls+", Verb.LeafSubscribe, Shape.Arguments, 1, 3),

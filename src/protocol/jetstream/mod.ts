@@ -32,3 +32,4 @@ export {
   refusalOfPriorityOptions,
 } from "./consumers/priority_groups.ts";
 export { Names } from "./unique_names.ts";
+export { CLIENTS_ONLY_HEADER, provenanceOf, withAudience } from "./destinations.ts";

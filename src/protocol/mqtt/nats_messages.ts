@@ -16,6 +16,7 @@ import {
 } from "./properties.ts";
 import type { MqttMessage } from "./requests.ts";
 import { isReservedSubject, subjectOfTopic, topicOfSubject } from "./topics.ts";
+import { MUTED, type Provenance } from "../provenance.ts";
 
 const CONTENT_TYPE = "Content-Type";
 const CORRELATION_DATA = "Mqtt-Correlation-Data";
@@ -43,6 +44,7 @@ const OWN_HEADERS = [
 export interface NatsParts {
   readonly reply: string;
   readonly headers: Uint8Array;
+  readonly provenance?: Provenance | undefined;
 }
 
 const NO_PARTS: NatsParts = { reply: "", headers: NOTHING };
@@ -53,7 +55,7 @@ export function withoutVouched(properties: Uint8Array): Uint8Array {
 }
 
 /** `id` becomes the `Nats-Msg-Id`, unless a user property has that name. */
-export function toNats({ properties }: MqttMessage, id?: string): NatsParts {
+export function toNats({ properties, awaitsServer }: MqttMessage, id?: string): NatsParts {
   if (properties.length === 0 && id === undefined) return NO_PARTS;
   const headers: (readonly [string, string])[] = [];
   for (const [property, value] of propertiesIn(properties)) {
@@ -67,7 +69,8 @@ export function toNats({ properties }: MqttMessage, id?: string): NatsParts {
     `${name.replace(/[^!-9;-~]+/g, encodeURIComponent)}: ${value.replace(/[\r\n]+/g, encodeURIComponent)}\r\n`
   );
   const block = lines.length === 0 ? NOTHING : encoder.encode(`NATS/1.0\r\n${lines.join("")}\r\n`);
-  return { reply: responseSubjectOf(properties) ?? "", headers: block };
+  const reply = responseSubjectOf(properties) ?? "";
+  return { reply, headers: block, ...(reply !== "" && awaitsServer !== true && { provenance: MUTED }) };
 }
 
 /** Returns the subject of the response topic, unless a NATS client could not name it as a reply subject either. */

@@ -19,6 +19,8 @@ export interface MqttMessage {
   readonly lifetime: number | undefined;
   /** For the delivery of a JetStream consumer: the stored subject, which a deny list may name. */
   readonly storedSubject?: ByteText | undefined;
+  /** Set by the broker if streams may send their acks to the response topic. */
+  readonly awaitsServer?: true;
 }
 
 export interface SubscriptionRequest extends SubscriptionOptions {

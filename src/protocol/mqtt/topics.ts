@@ -11,6 +11,8 @@ const IRREGULAR = /^\/|\/\/|\/$|[*>.]|[^!-~\u0080-\uffff]/;
 const MISPLACED_WILDCARD = /[^/][+#]|\+[^/]|#[^]/;
 const SHARE = "$share/";
 const RESERVED = /^(\$(SYS|JS|JSC|NRG|MQTT\w*)|_STAN|_GR_)(\.|$)/;
+/** The inboxes of NATS clients, and the reply subjects of requests between accounts. */
+const REPLIES = /^(_INBOX[^.]*|_R_)\./;
 
 function tokenOf(level: string): string {
   if (level === "") return "/";
@@ -75,7 +77,7 @@ export function natsPatternsOf(pattern: string): string[] {
   return pattern.endsWith(".>") ? [pattern, pattern.slice(0, -2)] : [pattern];
 }
 
-/** Whether the subject is hidden from a pattern that matches it: a leading wildcard does not match a leading `$`. */
+/** Whether the subject is hidden from a pattern that matches it: a leading wildcard matches no leading `$`, and no inbox. */
 export function isHiddenFrom(pattern: string, subject: string): boolean {
-  return subject.startsWith("$") && /^[*>](\.|$)/.test(pattern);
+  return (subject.startsWith("$") || REPLIES.test(subject)) && /^[*>](\.|$)/.test(pattern);
 }

@@ -20,6 +20,9 @@ const PRIVATE_BYTES = PRIVATE_PREFIXES.map((prefix) => encoder.encode(prefix));
 const SERVER_BYTES = SERVER_PREFIXES.map((prefix) => encoder.encode(prefix));
 const JETSTREAM_BYTES = encoder.encode("$JS.");
 const FLOW_CONTROL_BYTES = encoder.encode("$JS.FC.");
+const SERVER_INBOX_BYTES = encoder.encode("$SYS._INBOX.");
+/** The MQTT broker's requests, and the chunks and acks of a stream's backup. */
+const TRANSFER_BYTES = ["$MQTT.", "$JS.SNAPSHOT."].map((prefix) => encoder.encode(prefix));
 const UPPER_S = 0x53;
 
 /** Whether `bytes[start, end)` is an admin or Raft subject. */
@@ -35,6 +38,13 @@ export function isServerSubject(subject: Uint8Array): boolean {
 /** Whether this is a subject of the JetStream API, of acks or of flow control, in any domain. */
 export function isJetStreamCommand(subject: Uint8Array): boolean {
   return startsWith(JETSTREAM_BYTES, subject, 0, subject.length) && JETSTREAM_COMMAND.test(decoder.decode(subject));
+}
+
+/** Whether no reply may go to this subject. The servers' own inboxes are below `$SYS` too. */
+export function isCommandSubject(subject: Uint8Array): boolean {
+  if (startsWith(SERVER_INBOX_BYTES, subject, 0, subject.length)) return false;
+  return isServerSubject(subject) || isJetStreamCommand(subject) ||
+    TRANSFER_BYTES.some((prefix) => startsWith(prefix, subject, 0, subject.length));
 }
 
 export function isFlowControl(subject: Uint8Array): boolean {

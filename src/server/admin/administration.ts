@@ -114,10 +114,11 @@ export class Administration {
     const parts = await this.#partsOf(result, pauses).catch((error) =>
       this.#partsOf(this.#bug(command, error), pauses)
     );
+    const provenance = result.kind === "bytes" ? result.provenance : undefined;
     // Without the lease, another server may be leader and have newer state.
     outbound.replyWhenLeased(() => {
       if (subject !== undefined && outbound.leading) {
-        for (const part of parts) caller.replies.publish(subject, part);
+        for (const part of parts) caller.replies.publish(subject, part, 0, part.length, provenance);
       }
     });
   }
@@ -130,6 +131,7 @@ export class Administration {
         return { kind: "refused", text: `there is no admin command ${JSON.stringify(command)}` };
       }
       const request = AdminRequest.of(message);
+      if (request.has("addressee") && request.text("addressee") !== this.#deps.serverId) return { kind: "elsewhere" };
       request.isSystem = isSystem;
       if (request.has("channel") && !request.mayAccess(request.text("channel"))) {
         const name = JSON.stringify(request.text("channel"));

@@ -26,6 +26,8 @@ import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import { REPLY } from "../../protocol/provenance.ts";
+import { StoredSubjects } from "./stored_subjects.ts";
 
 /** The size of a chunk, which is read in one turn and returned by one command. */
 const PIECE_BYTES = 256 * 1024;
@@ -52,7 +54,7 @@ export function backupCommands(deps: BackupDependencies, snapshots: BackupSnapsh
       const [after, last] = [request.whole("after"), request.whole("last_seq")];
       const ids = channel.stream === undefined ? [] : messageIds(channel.stream, after, last, IDS_BYTES);
       const what = { next: ids.at(-1)?.[1] ?? last };
-      return { kind: "bytes", what, bytes: new TextEncoder().encode(JSON.stringify(ids)) };
+      return { kind: "bytes", what, bytes: new TextEncoder().encode(JSON.stringify(ids)), provenance: REPLY };
     },
     "backup.release": async (request) => {
       snapshots.release(request.text("snapshot"));
@@ -184,7 +186,7 @@ async function read(deps: AdminDependencies, request: AdminRequest): Promise<Res
   const from = request.whole("from", 1);
   const to = Math.min(request.whole("to", 1), channel.last);
   const isExact = request.flag("exact");
-  const row = new Row();
+  const row = new Row(channel);
   const begun = deps.clock.now();
   const reading = deps.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
     const contents = channel.stream?.contents;
@@ -203,7 +205,12 @@ async function read(deps: AdminDependencies, request: AdminRequest): Promise<Res
   }
   const { first, next } = row.bytes.length === 0 ? { first: until, next: until } : row;
   const what = { first, next, begins: firstOf(deps, channel), last: channel.last, max_age: maxAgeOf(channel) };
-  return { kind: "bytes", what: { ...what, ...loadSince(deps, begun) }, bytes: row.bytes };
+  return {
+    kind: "bytes",
+    what: { ...what, ...loadSince(deps, begun) },
+    bytes: row.bytes,
+    provenance: row.subjects.reply,
+  };
 }
 
 /** In milliseconds; 0 if messages do not expire. */
@@ -231,7 +238,7 @@ async function readSparse(
   const contents = channel.stream?.contents;
   if (contents === undefined) return { kind: "gone" };
   if (pinned !== undefined) pinned.pin.from = Math.max(pinned.pin.from, from);
-  const row = new Row();
+  const row = new Row(channel);
   const sequences = new Set<Sequence>();
   const begun = deps.clock.now();
   const next = await deps.reader.read(channel.name, from, to, PIECE_BYTES, (sequence, buffer, start, end) => {
@@ -245,7 +252,7 @@ async function readSparse(
   let lost = 0;
   contents.visitSequences(from, (sequence) => sequence < next && (sequences.has(sequence) || ++lost > 0));
   const what = { next, lost, is_pinned: pinned?.pin.isHeld === true, ...loadSince(deps, begun) };
-  return { kind: "bytes", what, bytes: row.bytes };
+  return { kind: "bytes", what, bytes: row.bytes, provenance: row.subjects.reply };
 }
 
 /** A snapshot of the cluster's state replaces a channel's object, and the command can then be repeated. */
@@ -260,6 +267,11 @@ class Row {
   next: Sequence = 0;
   #buffer = new Uint8Array(PIECE_BYTES * 1.25);
   #length = 0;
+  readonly subjects: StoredSubjects;
+
+  constructor(channel: Channel) {
+    this.subjects = new StoredSubjects(channel);
+  }
 
   get bytes(): Uint8Array {
     return this.#buffer.subarray(0, this.#length);
@@ -275,6 +287,7 @@ class Row {
   }
 
   append(buffer: Uint8Array, start: number, end: number): void {
+    this.subjects.add(buffer, start, end);
     const at = this.#length;
     const size = end - start;
     this.#length += COPIED_HEAD + size;

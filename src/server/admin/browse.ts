@@ -17,6 +17,7 @@ import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import type { Result } from "./handlers.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import { StoredSubjects } from "./stored_subjects.ts";
 
 /** The per-row numbers of a page must fit into the 1 KiB that is reserved for a reply's head. */
 const ROWS = 25;
@@ -169,11 +170,13 @@ async function readRows({ reader }: AdminDependencies, channel: Channel, found: 
   const pieces: Uint8Array[] = [];
   const sizes: number[] = [];
   const counts: number[] = [];
+  const subjects = new StoredSubjects(channel);
   for (const { sequence, count } of found.rows) {
     await reader.read(channel.name, sequence, sequence, 1, (stored, buffer, start, end) => {
       if (stored !== sequence || (channel.stream !== undefined && !channel.stream.contents.retains(sequence))) {
         return false;
       }
+      subjects.add(buffer, start, end);
       const message = MsgWithHeaders.decode(buffer, start, end);
       const { data, headers } = message;
       const encoded = MsgWithHeaders.encode({
@@ -190,7 +193,12 @@ async function readRows({ reader }: AdminDependencies, channel: Channel, found: 
     });
     await pacer.yieldIfDue();
   }
-  return { kind: "bytes", what: { ...found.summary, sizes, counts }, bytes: joined(pieces) };
+  return {
+    kind: "bytes",
+    what: { ...found.summary, sizes, counts },
+    bytes: joined(pieces),
+    provenance: subjects.reply,
+  };
 }
 
 class Pacer {

@@ -3,6 +3,9 @@ import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspectio
 import { byBytes } from "../../protocol/bytes/text.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
+import { replyFrom } from "../../protocol/provenance.ts";
+import { byteTextOf } from "../../protocol/bytes/byte_text.ts";
+import { subjectOfTopic } from "../../protocol/mqtt/mod.ts";
 
 export interface MqttDependencies {
   /** Absent without an MQTT port. */
@@ -48,7 +51,8 @@ export function mqttCommands({ mqtt }: MqttDependencies): AdminHandlers {
       const details = await inspector?.retainedMessage(request.text("topic"));
       if (details === undefined) return refusal(`${JSON.stringify(request.text("topic"))} has no retained message`);
       const { payload, ...message } = details;
-      return { kind: "bytes", what: { message }, bytes: payload };
+      const provenance = replyFrom("", byteTextOf(subjectOfTopic(request.text("topic")) ?? ">"));
+      return { kind: "bytes", what: { message }, bytes: payload, provenance };
     }),
     "retained.rm": inAccount(async (inspector, request) => {
       const removed = await inspector?.removeRetained(request.text("filter"), request.whole("before")) ?? 0;

@@ -5,6 +5,7 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
 import type { Consumer } from "../../streaming/mod.ts";
 import type { PinChange } from "./consume/priority_group.ts";
+import { PUBLISH } from "../../protocol/provenance.ts";
 
 export type Action = "create" | "delete" | "modify";
 
@@ -167,6 +168,7 @@ export class Advisories {
     if (!bus.isHeard!(to)) return;
     const timestamp = new Date(millisFromNanos(clock.wall())).toISOString();
     const head = { type: `io.nats.jetstream.${kind}.v1.${type}`, id: nuid.next(), timestamp };
-    bus.publish(to, encoder.encode(JSON.stringify({ ...head, ...content, domain: domain || undefined })));
+    const bytes = encoder.encode(JSON.stringify({ ...head, ...content, domain: domain || undefined }));
+    bus.publish(to, bytes, 0, bytes.length, PUBLISH);
   }
 }

@@ -1,6 +1,7 @@
 /** Status messages: header-only messages that tell JetStream clients the state of their requests. */
 import type { MessageBus } from "../../ports/message_bus.ts";
 import type { Consumer } from "../../streaming/mod.ts";
+import type { Provenance } from "../../protocol/provenance.ts";
 
 const NONE = new Uint8Array(0);
 
@@ -10,11 +11,12 @@ export function sendStatus(
   inbox: Uint8Array,
   status: string,
   headers: Readonly<Record<string, number | string>> = {},
-  reply = NONE,
+  reply: Uint8Array = NONE,
+  provenance?: Provenance,
 ): undefined {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   const bytes = new TextEncoder().encode(`NATS/1.0 ${status}\r\n${lines.join("")}\r\n`);
-  bus.publishAs!(inbox, inbox, reply, bytes, 0, bytes.length, bytes.length);
+  bus.publishAs!(inbox, inbox, reply, bytes, 0, bytes.length, bytes.length, provenance);
 }
 
 /** Replies as the NATS server does when nobody is subscribed to `subject`. */

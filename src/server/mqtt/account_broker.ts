@@ -164,7 +164,7 @@ export class AccountBroker {
     if (this.#isClosed) return;
     const channel = await openStream(deps);
     if (this.#isClosed) return;
-    const tap = this.#tap = deps.host.tap(deps.account, (message) => this.#fromNats(message));
+    const tap = this.#tap = deps.host.tap(deps.account, (message, isReply) => this.#fromNats(message, isReply));
     const log = new SessionLog(deps, channel, this.#failed);
     const retained = new Retained(log);
     const rights = new Rights(deps.host, deps.account);
@@ -201,9 +201,12 @@ export class AccountBroker {
   }
 
   /** A message of a NATS client has QoS 0, and waits for no commit. */
-  #fromNats(message: MqttMessage): boolean {
+  #fromNats(message: MqttMessage, isServerReply: boolean): boolean {
     const { router, subscriptions } = this.#ready.parts;
-    const recipients = subscriptions.recipientsOf(message, undefined);
+    const matched = subscriptions.recipientsOf(message, undefined);
+    const recipients = isServerReply
+      ? matched.filter(({ session }) => session.peer?.expectsResponse(message.subject))
+      : matched;
     router.cast(message, recipients);
     return recipients.length > 0;
   }

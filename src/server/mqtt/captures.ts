@@ -134,10 +134,10 @@ export class Captures {
     const captures = this.#capturesOf(subject);
     const invited = captures.filter(isInvited);
     const others = captures.filter((each) => !invited.some(({ channel }) => channel === each.channel));
-    const { headers, reply: response } = toNats(message, attempt?.id);
+    const request = toNats(message, attempt?.id);
     // To await a stream takes the reply subject, and an uninvited one must not cut a request off from its response.
-    const awaits = response === "" || invited.length > 0;
-    const parts = { headers, reply: awaits ? this.#tap.inbox + ++this.#lastToken : response };
+    const awaits = request.reply === "" || invited.length > 0;
+    const parts = awaits ? { headers: request.headers, reply: this.#tap.inbox + ++this.#lastToken } : request;
     const isRepeat = holders !== undefined && holders.size > 0;
     const isHeld = isRepeat && invited.every(({ channel }) => holders.has(channel.name));
     // The other recipients may have got a message that all streams hold. The followers would replay any repetition.
@@ -159,7 +159,7 @@ export class Captures {
         finish(verdict);
       });
     if (isHeld || invited.length === 0) return decided(STORED);
-    const mayNotFit = this.#isHolding = !this.#hasSpaceFor(invited, recordSizeOf(message) + headers.length);
+    const mayNotFit = this.#isHolding = !this.#hasSpaceFor(invited, recordSizeOf(message) + request.headers.length);
     this.#await(
       invited,
       holders,

@@ -1,5 +1,5 @@
 /** The publishes of MQTT clients, and the receipts that make QoS 2 exactly once. */
-import { type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
+import { type MqttMessage, Reason, responseSubjectOf } from "../../protocol/mqtt/mod.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { refusalOfReceipt } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
@@ -35,13 +35,23 @@ export class Publications {
   }
 
   /** A message with QoS 0. It does not overtake those that wait for a stream. */
-  cast(session: Session, message: MqttMessage): void {
+  cast(session: Session, published: MqttMessage): void {
     const { log, router, captures } = this.#parts;
+    const message = this.#withResponse(session, published);
     if (!captures.isIdle && captures.isCaptured(message.subject)) {
       return captures.cast(message, () => this.#castToSessions(session, message));
     }
     this.#castToSessions(session, message);
     log.after(() => router.publishToNats(message));
+  }
+
+  /** A stream sends its ack to a response topic that the publisher may read. No other session gets that ack. */
+  #withResponse(session: Session, message: MqttMessage): MqttMessage {
+    const subject = message.properties.length === 0 ? undefined : responseSubjectOf(message.properties);
+    if (subject === undefined || session.peer === undefined) return message;
+    if (this.#parts.rights.accessOf({ session, group: "", denied: undefined }, subject) === "denied") return message;
+    session.peer.expectResponse(subject);
+    return { ...message, awaitsServer: true };
   }
 
   /** Replies when the messages with QoS 0 so far have been delivered. */

@@ -8,6 +8,9 @@ import type { Queue } from "./queue.ts";
 import type { RetainedFeed } from "./retained_feed.ts";
 import type { Attempt, SessionRecord, SubscriptionRecord, WillRecord } from "./records.ts";
 
+/** The response topics on which a connection gets the acks of streams. */
+const RESPONSES_MAX = 64;
+
 /** A client's connection on some node, for as long as one link to that node lasts. */
 export class Peer {
   session: Session | undefined;
@@ -21,6 +24,8 @@ export class Peer {
   held: ConnectionRequest[] | undefined;
   /** Set once the connection has wanted retained messages. */
   feed: RetainedFeed | undefined;
+  /** Its latest response topics, as subjects, the oldest first. */
+  #responses: Set<string> | undefined;
   readonly token: string;
   readonly pacedBytes: number | undefined;
   readonly window: number;
@@ -33,6 +38,18 @@ export class Peer {
     this.window = claim.window;
     this.windowBytes = claim.windowBytes;
     this.takesRefusals = claim.takesRefusals;
+  }
+
+  expectResponse(subject: string): void {
+    const responses = this.#responses ??= new Set();
+    responses.delete(subject);
+    responses.add(subject);
+    const [oldest = ""] = responses;
+    if (responses.size > RESPONSES_MAX) responses.delete(oldest);
+  }
+
+  expectsResponse(subject: string): boolean {
+    return this.#responses?.has(subject) === true;
   }
 
   send(event: BrokerEvent): void {

@@ -21,6 +21,8 @@ import {
   type Timers,
 } from "../replica/mod.ts";
 import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
+import { type Provenance, replyFrom } from "../../protocol/provenance.ts";
+import { byteTextOf } from "../../protocol/bytes/byte_text.ts";
 
 type Deliver = Extract<Effect, { kind: "deliver" }>;
 
@@ -43,6 +45,7 @@ export class Deliverer {
   /** Deliveries since the start, redeliveries included, and the bytes of their envelopes. */
   outMessages = 0;
   outBytes = 0;
+  #recent: { readonly channel: string; readonly provenance: Provenance } | undefined;
   #scratch = new Uint8Array(4096);
   #names = new WeakMap<Subscription, Uint8Array>();
   /** The channels that need a delivery round at the end of the batch. */
@@ -317,10 +320,18 @@ export class Deliverer {
   /**
    * STAN clients ignore headers, so a message that exceeds `maxPayload`, such as a dead letter, is sent without them.
    */
-  #publish({ inboxBytes }: Subscription, buffer: Uint8Array, start: number, end: number): boolean {
-    if (this.#bus.publish(inboxBytes, buffer, start, end)) return true;
-    return end - start > this.#bus.maxPayload &&
-      this.#bus.publish(inboxBytes, withoutHeaders(buffer.subarray(start, end)));
+  #publish({ inboxBytes, channel }: Subscription, buffer: Uint8Array, start: number, end: number): boolean {
+    const provenance = channel.stream && this.#provenanceOf(channel.name);
+    if (this.#bus.publish(inboxBytes, buffer, start, end, provenance)) return true;
+    if (end - start <= this.#bus.maxPayload) return false;
+    const shorter = withoutHeaders(buffer.subarray(start, end));
+    return this.#bus.publish(inboxBytes, shorter, 0, shorter.length, provenance);
+  }
+
+  /** A channel that backs a stream has the stream's subject as its name. */
+  #provenanceOf(channel: string): Provenance {
+    if (this.#recent?.channel !== channel) this.#recent = { channel, provenance: replyFrom("", byteTextOf(channel)) };
+    return this.#recent.provenance;
   }
 
   #notSent(subscription: Subscription, sequence: Sequence, size: number): void {

@@ -30,6 +30,7 @@ export interface BusHost {
   uniqueId(): string;
   /** See `MessageBus.requester`. `account` is that of the bus. Absent if the bus serves no API. */
   requesterOf?(message: Message, account: string): object | undefined;
+  isMember?(serverId: string): boolean;
   /** `branch` is the account of a branch; `undefined` for any other bus. */
   suspension(branch: Account | undefined): Suspension;
   openBranch(root: InProcessBus, account: string): InProcessBus;

@@ -4,11 +4,12 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { BusReply, BusSubscription, FurtherReplies, Inbound, MessageBus } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
 
 const encoder = new TextEncoder();
 
 interface RequestingBus extends Pick<MessageBus, "connected" | "subscribe"> {
-  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array): boolean;
+  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array, provenance?: Provenance): boolean;
 }
 
 export class BusRequests {
@@ -29,7 +30,13 @@ export class BusRequests {
   }
 
   /** As {@link MessageBus.request}. */
-  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
+  request(
+    subject: string,
+    payload: Uint8Array,
+    timeout: Millis,
+    further?: FurtherReplies,
+    provenance?: Provenance,
+  ): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
     this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#replied(message));
     const token = (++this.#lastToken).toString(36);
@@ -43,7 +50,9 @@ export class BusRequests {
       };
       this.#waiting.set(token, settle);
       const reply = encoder.encode(this.#inbox + token);
-      if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload)) settle({ kind: "no responders" });
+      if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload, provenance)) {
+        settle({ kind: "no responders" });
+      }
     });
   }
 

@@ -3,11 +3,11 @@
  * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
  */
 import { byteText } from "../../../protocol/bytes/byte_text.ts";
-import { copyBytes, sameBytes } from "../../../protocol/bytes/bytes.ts";
+import { copyBytes } from "../../../protocol/bytes/bytes.ts";
 import { type Account, RecentSubject } from "../delivery/mod.ts";
 import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
-import { BusSubscription } from "./bus_subscription.ts";
+import { admits, BusSubscription } from "./bus_subscription.ts";
 import { claim } from "./claims.ts";
 import { copyOf, emptyInbound, isNoResponders, noRespondersAt } from "./inbound_message.ts";
 import { Message } from "../messages/message.ts";
@@ -24,7 +24,6 @@ import type {
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../../wire/frames.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
 import {
-  CALLOUT_SUBJECT,
   type Interest,
   isSingleField,
   type NatsSubscription,
@@ -33,8 +32,8 @@ import {
   validSubject,
 } from "../subjects/mod.ts";
 import { caughtUp, type Consumer, isFarBehind } from "../output/mod.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
 
-const CALLOUT = latin1Bytes(CALLOUT_SUBJECT);
 const none: Uint8Array = new Uint8Array(0);
 
 function isPattern(subject: Uint8Array): boolean {
@@ -162,9 +161,10 @@ export class InProcessBus implements MessageBus, Target {
     start: number,
     data: number,
     end: number,
+    provenance?: Provenance,
   ): boolean {
     if (!isSingleField(subject) || (reply.length > 0 && !isSingleField(reply))) return false;
-    return this.#send(to, reply, payload, start, end, data - start, subject) && this.#heard;
+    return this.#send(provenance, to, reply, payload, start, end, data - start, subject) && this.#heard;
   }
 
   inAccount(name: string): MessageBus {
@@ -191,26 +191,36 @@ export class InProcessBus implements MessageBus, Target {
     return remotes.some((interest) => interest.route.relation === "member" && interest.subject === text);
   }
 
+  isMember(serverId: string): boolean {
+    return this.#host.isMember?.(serverId) === true;
+  }
+
   isHeardAfar(subject: Uint8Array): boolean {
     const { remotes } = this.#account.cache.find(subject, 0, subject.length);
     return remotes.some(({ route }) => route.relation !== "member");
   }
 
-  publish(subject: Uint8Array, payload: Uint8Array, start = 0, end = payload.length): boolean {
-    return this.#send(subject, none, payload, start, end);
+  publish(subject: Uint8Array, payload: Uint8Array, start = 0, end = payload.length, provenance?: Provenance): boolean {
+    return this.#send(provenance, subject, none, payload, start, end);
   }
 
-  publishRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array): boolean {
-    return publishable(reply) && this.#send(subject, reply, payload, 0, payload.length);
+  publishRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array, provenance?: Provenance): boolean {
+    return publishable(reply) && this.#send(provenance, subject, reply, payload, 0, payload.length);
   }
 
   /** For {@link BusRequests}. A JetStream API subject can end with a filter, so it may have wildcard tokens. */
-  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array): boolean {
-    return this.#send(subject, reply, payload, 0, payload.length, 0, none, isPattern);
+  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array, provenance?: Provenance): boolean {
+    return this.#send(provenance, subject, reply, payload, 0, payload.length, 0, none, isPattern);
   }
 
-  request(subject: string, payload: Uint8Array, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
-    return this.#requests.request(subject, payload, timeout, further);
+  request(
+    subject: string,
+    payload: Uint8Array,
+    timeout: Millis,
+    further?: FurtherReplies,
+    provenance?: Provenance,
+  ): Promise<BusReply> {
+    return this.#requests.request(subject, payload, timeout, further, provenance);
   }
 
   caughtUp(subject: Uint8Array): Promise<void> | undefined {
@@ -290,10 +300,7 @@ export class InProcessBus implements MessageBus, Target {
 
   /** Delivers a message to one of this bus's subscriptions. */
   deliver(subscription: NatsSubscription, message: Message): boolean {
-    if (!this.#open) return false;
-    // No stream may store the credentials in an auth callout request.
-    const { buffer, subjectStart, subjectEnd } = message;
-    if (sameBytes(CALLOUT, 0, CALLOUT.length, buffer, subjectStart, subjectEnd)) return false;
+    if (!this.#open || !admits(subscription as BusSubscription, message, this.#host.violations)) return false;
     this.#active = true;
     this.outMessages++;
     this.outBytes += message.size;
@@ -318,7 +325,7 @@ export class InProcessBus implements MessageBus, Target {
     inbound.subjectStart = message.subjectStart;
     inbound.subjectEnd = message.subjectEnd;
     inbound.replyStart = message.replyStart;
-    inbound.replyEnd = message.replyEnd;
+    inbound.replyEnd = message.awaitsServer ? message.replyEnd : message.replyStart;
     inbound.headersStart = message.payloadStart;
     inbound.payloadStart = message.payloadStart + message.headerSize;
     inbound.payloadEnd = message.payloadEnd;
@@ -332,6 +339,7 @@ export class InProcessBus implements MessageBus, Target {
 
   /** `shown` is the subject that recipients see, if it differs from `to`. */
   #send(
+    provenance: Provenance | undefined,
     to: Uint8Array,
     reply: Uint8Array,
     payload: Uint8Array,
@@ -368,6 +376,7 @@ export class InProcessBus implements MessageBus, Target {
       message.shownStart = message.headerSizeEnd;
       message.shownEnd = copyBytes(shown, 0, shown.length, head, message.shownStart);
     }
+    message.provenance = provenance?.kind === "publish" ? undefined : provenance;
     message.payload = payload;
     message.payloadStart = start;
     message.payloadEnd = end;

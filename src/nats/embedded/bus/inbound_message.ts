@@ -19,11 +19,11 @@ export function copyOf(message: Message): Inbound {
   const subjectStart = isReaddressed ? message.shownStart : message.subjectStart;
   const subjectEnd = isReaddressed ? message.shownEnd : message.subjectEnd;
   const subject = subjectEnd - subjectStart;
-  const reply = message.replyEnd - message.replyStart;
+  const reply = message.awaitsServer ? message.replyEnd - message.replyStart : 0;
   const { payloadStart } = message;
   const buffer = new Uint8Array(subject + reply + message.payloadEnd - payloadStart);
   let at = copyBytes(message.buffer, subjectStart, subjectEnd, buffer, 0);
-  at = copyBytes(message.buffer, message.replyStart, message.replyEnd, buffer, at);
+  at = copyBytes(message.buffer, message.replyStart, message.replyStart + reply, buffer, at);
   copyBytes(message.payload, payloadStart, message.payloadEnd, buffer, at);
   const copy: Inbound = {
     buffer,

@@ -5,7 +5,7 @@ import { encodePublicKey } from "../../../protocol/accounts/nkeys.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
-import { ImportSubscription, setHeaders } from "../imports/mod.ts";
+import { ImportSubscription } from "../imports/mod.ts";
 import type { Message } from "../messages/message.ts";
 import { readdressed } from "../messages/readdressed.ts";
 import { loadVerifier, type LoginAttempt, type LoginPeer, type ServerKey } from "../security/mod.ts";
@@ -14,6 +14,7 @@ import { CALLOUT_INBOX, CALLOUT_SUBJECT } from "../subjects/mod.ts";
 import { textMessage } from "../messages/text_message.ts";
 import { type RequestFacts, requestJwt } from "./request.ts";
 import { type Expectation, userIn } from "./response.ts";
+import { setHeaders } from "../messages/header_lines.ts";
 
 /** The limit on connections that wait for a response. Further ones are refused. */
 const MAX_WAITING = 10_000;

@@ -5,7 +5,7 @@
 import { type ByteText, byteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { Connection } from "../../../ports/network.ts";
-import { isReservedDestination } from "../../../protocol/subjects/reserved_subjects.ts";
+import { REPLY } from "../../../protocol/provenance.ts";
 import { latin1Bytes, NO_RESPONDERS, OK, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { Failure, type FrameParser, token } from "../../wire/parser.ts";
 import { Verb } from "../../wire/verbs.ts";
@@ -13,7 +13,7 @@ import { type Interested, RecentSubject, type TracedPublish } from "../delivery/
 import { withoutRequestInfo } from "../imports/mod.ts";
 import { Message } from "../messages/message.ts";
 import { mapped } from "../messages/readdressed.ts";
-import type { Admission } from "../security/mod.ts";
+import { type Admission, checkDestinations } from "../security/mod.ts";
 import {
   JETSTREAM_API,
   NatsSubscription,
@@ -197,6 +197,11 @@ export class ClientSession extends Client {
     if (map !== undefined || domainPrefix !== "") message = mapped(message, account);
     if (!this.#allowed(message, trace)) return;
     if (message.headerSize > 0) message = withoutRequestInfo(message);
+    const checked = this.permissions === undefined
+      ? message
+      : checkDestinations(this.permissions, message, domainPrefix);
+    if (typeof checked === "string") return this.#refuseDestination(message, checked);
+    message = checked;
     if (this.request.verbose) this.write(OK);
     const { buffer, subjectStart, subjectEnd } = message;
     const line = message === this.#message ? parser.line : 0;
@@ -207,7 +212,7 @@ export class ClientSession extends Client {
       : trace.deliver(interested, message);
     if (!message.isClaimed) this.#unclaimedRead = this.reads;
     message.claim = "closed";
-    if (!message.hasReply) return;
+    if (!message.awaitsServer) return;
     if (subjectEnd - subjectStart === USER_INFO.length && message.subjectText === USER_INFO) {
       this.#tell(textMessage(message.replyText, utf8(this.server.userInfoOf(this))));
     } else if (!delivered) this.#unheard(message, interested);
@@ -232,7 +237,7 @@ export class ClientSession extends Client {
 
   /** Publishes a message from the server in the client's account, on a subject that the client has chosen. */
   #tell(message: Message): void {
-    if (isReservedDestination(message.subjectText)) return;
+    message.provenance = REPLY;
     const { name, cache } = this.account;
     this.server.delivery.fromClient(name, cache.find(message.buffer, 0, message.subjectEnd), message);
   }
@@ -261,6 +266,7 @@ export class ClientSession extends Client {
     const withHeader = parser.verb === Verb.HeaderPublish;
     const sizeToken = 2 * (parser.tokenCount - 1);
     const withReply = parser.tokenCount === (withHeader ? 4 : 3);
+    message.provenance = undefined;
     message.buffer = parser.buffer;
     message.payload = parser.buffer;
     message.subjectStart = tokens[0]!;
@@ -304,6 +310,14 @@ export class ClientSession extends Client {
       }
     }
     return true;
+  }
+
+  /** Replies as the API would, because a client does not relate `-ERR` for another subject to its request. */
+  #refuseDestination(request: Message, subject: ByteText): void {
+    this.#violated("Publish", () => byteText`Subject ${quoted(subject)}, named in ${quoted(request.subjectText)}`);
+    const description = `the user may not publish to "${readable(subject)}", where this configuration sends messages`;
+    const error = utf8(JSON.stringify({ error: { code: 403, err_code: 10003, description } }));
+    if (request.awaitsServer) this.#tell(textMessage(request.replyText, error));
   }
 
   #refusePublish(error: string, trace: TracedPublish | undefined): false {

@@ -3,6 +3,8 @@ import type { Match, MatchedGroup, NatsSubscription, RemoteInterest } from "../s
 import type { Message } from "../messages/message.ts";
 import type { Random } from "../../../ports/random.ts";
 import { type Origin, passes, type ServerLink } from "./server_link.ts";
+import { isInboxAt } from "../../../protocol/provenance.ts";
+import { isCommandSubject } from "../../../protocol/subjects/reserved_subjects.ts";
 
 /** The interest in one subject of one account. */
 export type Interested = Match<NatsSubscription, RemoteInterest<ServerLink>>;
@@ -32,6 +34,7 @@ export class Delivery {
 
   /** Delivers a message from a local client or bus. Returns whether it had any recipient, local or remote. */
   fromClient(account: string, matched: Interested, message: Message): boolean {
+    if (message.isServerReply && isCommand(message)) return false;
     const interested = this.guard?.narrow(account, matched, message) ?? matched;
     let delivered = this.#toLocals(interested.locals, message);
     if ((interested.remotes.length === 0 && interested.groups.length === 0) || message.isClaimed) return delivered;
@@ -57,6 +60,7 @@ export class Delivery {
     message: Message,
     queues: readonly string[],
   ): boolean {
+    if (message.isServerReply && isCommand(message)) return false;
     const interested = this.guard?.narrow(account, matched, message, from) ?? matched;
     let delivered = this.#toLocals(interested.locals, message);
     const { remotes } = interested;
@@ -167,4 +171,9 @@ export class Delivery {
     this.#randomState = x;
     return (x >>> 0) % bound;
   }
+}
+
+/** Whether a server takes commands on the message's subject. */
+function isCommand({ buffer, subjectStart, subjectEnd }: Message): boolean {
+  return !isInboxAt(buffer, subjectStart, subjectEnd) && isCommandSubject(buffer.subarray(subjectStart, subjectEnd));
 }

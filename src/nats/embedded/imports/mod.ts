@@ -6,7 +6,7 @@
  */
 export { RemoteLatency } from "./remote_latency.ts";
 export { AccountImports, type ImportHost } from "./account_imports.ts";
-export { setHeaders, withoutRequestInfo, withRequesterOf } from "./request_info.ts";
+export { withoutRequestInfo, withRequesterOf } from "./request_info.ts";
 export { ImportSubscription } from "./import_subscription.ts";
 export { ServiceImport } from "./service_import.ts";
 export { StreamImporter } from "./stream_imports.ts";

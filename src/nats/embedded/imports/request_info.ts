@@ -1,8 +1,9 @@
 /** The header that describes the requester to a service in another account. Only a server may set it. */
 import { type ByteText, byteText, joinBytes, splitBytes } from "../../../protocol/bytes/byte_text.ts";
-import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
+import { utf8 } from "../../wire/frames.ts";
 import type { Message } from "../messages/message.ts";
 import { readdressed } from "../messages/readdressed.ts";
+import { headerText, setHeaders } from "../messages/header_lines.ts";
 
 const NAME = "Nats-Request-Info";
 /** Client libraries differ in what ends a line, and in whether case and white space around a name count. */
@@ -32,10 +33,6 @@ export function setRequestInfo(message: Message, requester: object): void {
   setHeaders(message, [...otherLines(headerText(message)), utf8(`${NAME}: ${JSON.stringify(requester)}`)]);
 }
 
-function headerText({ payload, payloadStart, headerSize }: Message): ByteText {
-  return textOf(payload, payloadStart, payloadStart + headerSize);
-}
-
 /** An element may hold several lines. Empty lines are dropped, because they would end the block early. */
 function otherLines(block: ByteText): ByteText[] {
   const lines: ByteText[] = [];
@@ -44,25 +41,4 @@ function otherLines(block: ByteText): ByteText[] {
     if (kept.length > 0) lines.push(joinBytes(kept, byteText`\r\n`));
   }
   return lines[0]?.startsWith("NATS/") === true ? lines : [byteText`NATS/1.0`, ...lines];
-}
-
-/** Replaces the header block. The message must not be shared. */
-export function setHeaders(message: Message, lines: readonly ByteText[]): void {
-  const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
-  const header = latin1Bytes(byteText`${joinBytes(lines, byteText`\r\n`)}\r\n\r\n`);
-  const body = payload.subarray(payloadStart + headerSize, payloadEnd);
-  const size = header.length + body.length;
-  const sizes = latin1Bytes(byteText`${header.length}${size}`);
-  message.buffer = new Uint8Array(buffer.length + sizes.length);
-  message.buffer.set(buffer);
-  message.buffer.set(sizes, buffer.length);
-  message.headerSizeStart = buffer.length;
-  message.headerSizeEnd = message.sizeStart = buffer.length + String(header.length).length;
-  message.sizeEnd = message.buffer.length;
-  message.headerSize = header.length;
-  message.payload = new Uint8Array(size);
-  message.payload.set(header);
-  message.payload.set(body, header.length);
-  message.payloadStart = 0;
-  message.payloadEnd = size;
 }

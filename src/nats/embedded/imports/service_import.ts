@@ -13,6 +13,7 @@ import { isPull, ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";
 import { setRequestInfo } from "./request_info.ts";
 import { ImportSubscription } from "./import_subscription.ts";
+import { isInbox } from "../../../protocol/provenance.ts";
 
 export interface ServiceHost {
   readonly delivery: Delivery;
@@ -75,6 +76,7 @@ export class ServiceImport implements Target {
   deliver(subscription: NatsSubscription, message: Message, trace?: Trace): boolean {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
+    if (message.isServerReply && !isInbox(message.subjectText)) return false;
     const local = this.#localSubject(subscription, message.subjectText);
     const outwards = this.#outwards(local);
     const subject = this.#exporter.map?.(outwards) ?? outwards;

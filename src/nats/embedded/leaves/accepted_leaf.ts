@@ -191,10 +191,11 @@ export class AcceptedLeaf extends Leaf {
       cluster: utf8(connect.cluster),
       headers: this.server.headers && connect.headers,
       traces: connect.traces,
+      takesProvenance: connect.takesProvenance,
       maxPayload: Infinity,
       userLimits: limits,
       isIsolated: this.#port.isolates || connect.wantsIsolation,
-      rights: LeafRights.ofUser(rules),
+      rights: LeafRights.ofUser(rules, this.server.clock),
       incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
       }),

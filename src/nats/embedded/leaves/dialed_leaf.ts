@@ -87,7 +87,7 @@ export class DialedLeaf extends Leaf {
     this.identified();
     this.#dial.welcomed();
     const { account, isHub, denyImports, denyExports } = this.#dial;
-    const { maxPayload, headers, traces } = this.#info;
+    const { maxPayload, headers, traces, takesProvenance } = this.#info;
     const own = ownSubjects(this.server.cluster, account.sharesJetStream);
     this.join({
       account,
@@ -95,9 +95,10 @@ export class DialedLeaf extends Leaf {
       cluster: NO_BYTES,
       headers: headers && this.server.headers,
       traces,
+      takesProvenance,
       maxPayload,
       isIsolated: this.#dial.isIsolated,
-      rights: LeafRights.ofRemote(denyImports, denyExports),
+      rights: LeafRights.ofRemote(denyImports, denyExports, this.server.clock),
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
       outgoing: new SubjectFilter(publish, denyExports, { deny: [...own, ...this.server.options.unexported ?? []] }),
     });

@@ -12,7 +12,7 @@ import type { LeafCompression } from "../embedded_nats_options.ts";
 import { withRequesterOf } from "../imports/mod.ts";
 import type { Message } from "../messages/message.ts";
 import { slowDown } from "../output/mod.ts";
-import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage } from "../peers/mod.ts";
+import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage, writeProvenance } from "../peers/mod.ts";
 import { mapped } from "../messages/readdressed.ts";
 import type { Admission } from "../security/mod.ts";
 import { LEAF_BUFFERS, Session } from "../sessions/mod.ts";
@@ -24,7 +24,7 @@ import { compressesAt } from "./compression.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { LeafKeepalive } from "./leaf_keepalive.ts";
 import type { LeafLink } from "./leaf_link.ts";
-import { LeafRights } from "./leaf_rights.ts";
+import { LeafRights, publishedSubjectOf } from "./leaf_rights.ts";
 import type { LeafView } from "./leaf_table.ts";
 import { SubjectFilter } from "./subject_filter.ts";
 import { AnnouncedInterest } from "./announced_interest.ts";
@@ -44,7 +44,6 @@ const QUICK_WRITE: Millis = 50;
 const LINE_SIZE = 64;
 const VERBS: MessageVerbs = { plain: latin1Bytes(byteText`LMSG `), withHeader: latin1Bytes(byteText`HMSG `) };
 const NO_FILTER = new SubjectFilter();
-const ALL_RIGHTS = LeafRights.ofUser();
 
 /** What a leaf connection needs from the collection of all. */
 export interface LeafRegistry {
@@ -67,6 +66,7 @@ export interface LeafSettings {
   readonly headers: boolean;
   /** Whether the peer traces the messages that it receives. */
   readonly traces: boolean;
+  readonly takesProvenance: boolean;
   /** The peer's maximum payload, in bytes. */
   readonly maxPayload: number;
   /** The limits of the user that the other side has logged in as. */
@@ -97,7 +97,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #settings: LeafSettings | undefined;
   #incoming = NO_FILTER;
   #outgoing = NO_FILTER;
-  #rights = ALL_RIGHTS;
+  #rights = LeafRights.ALL;
   /** The messages dropped since the line last kept up. */
   #leftOut = 0;
 
@@ -232,7 +232,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (this.#rights.mayReceive(message)) return true;
     // A mirror or source beyond the connection stops at this message, so the log must give the reason.
     this.server.violations.error(() =>
-      `${this} - Subscription Violation - Subject ${readable(quoted(message.shownText))}`
+      `${this} - Subscription Violation - Subject ${readable(quoted(publishedSubjectOf(message)))}`
     );
     return false;
   }
@@ -243,7 +243,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
 
   send(_account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
     if (message.headerSize > 0 && !isTraced) message = untraced(message);
-    const { headers, maxPayload } = this.#settings!;
+    const { headers, maxPayload, takesProvenance } = this.#settings!;
     if (this.closed || !this.permits(message)) return false;
     if (message.size > maxPayload) {
       this.server.violations.error(() =>
@@ -255,6 +255,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     }
     const { maxPending } = this.server.limits;
     if (!this.#fits(message, maxPending)) return false;
+    if (takesProvenance) writeProvenance(this.outbox, message);
     writePeerMessage(this.outbox, VERBS, message, queues, headers);
     this.received(message.size);
     this.#keepalive.queued(message.size + LINE_SIZE);
@@ -293,6 +294,9 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       case Verb.LeafHeaderMessage:
         this.#deliver(parser);
         break;
+      case Verb.Provenance:
+        this.#message.expect(parser);
+        break;
       case Verb.LeafSubscribe:
       case Verb.LeafUnsubscribe:
         this.#change(parser);
@@ -328,10 +332,9 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     }
     this.published(message.payloadEnd - message.payloadStart);
     if (!this.mayHear(message)) return this.#violated(message.subjectText);
-    let sent = mapped(message, account);
-    if (!this.#rights.maySend(sent, sent !== message)) {
-      return this.#violated(sent.isRenamed ? sent.shownText : sent.subjectText);
-    }
+    const local = mapped(message, account);
+    let sent = this.#rights.admit(local, local !== message, account.domainPrefix);
+    if (typeof sent === "string") return this.#violated(sent);
     if (message.headerSize > 0 && !this.#speaksForOthers(account)) sent = withRequesterOf(account.name, sent);
     if (message.isMeasured) this.server.measures.expect(account, message);
     if (message.headerSize > 0 && hasTraceHeaders(message)) return this.#deliverTraced(account, sent);

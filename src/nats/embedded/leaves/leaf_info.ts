@@ -13,6 +13,7 @@ export interface HubInfo {
   readonly headers: boolean;
   /** Whether it traces the messages that it receives. */
   readonly traces: boolean;
+  readonly takesProvenance: boolean;
   readonly tlsRequired: boolean;
   /** Its compression mode; empty if it names none. */
   readonly compression: string;
@@ -47,6 +48,7 @@ export interface LeafConnect {
   readonly headers: boolean;
   /** Whether it traces the messages that it receives. */
   readonly traces: boolean;
+  readonly takesProvenance: boolean;
   /** Whether it acts as the hub. */
   readonly isHub: boolean;
   readonly wantsIsolation: boolean;
@@ -120,6 +122,7 @@ export function hubInfoLine(
     compression: port.compression,
     leafnode_urls: port.leafUrls,
     info_on_connect: true,
+    provenance: true,
     ...(welcome === undefined ? {} : {
       connect_info: true,
       remote_account: welcome.account,
@@ -140,6 +143,7 @@ export function readHubInfo(json: Uint8Array): HubInfo | undefined {
     serverName: fields.text("server_name") || fields.text("server_id"),
     headers: fields.isSet("headers"),
     traces: fields.number("proto") >= TRACING_PROTOCOL,
+    takesProvenance: fields.isSet("provenance"),
     tlsRequired: fields.isSet("tls_required"),
     compression: fields.text("compression"),
     nonce: fields.text("nonce"),
@@ -184,6 +188,7 @@ export function leafConnectLine(own: OwnLeafInfo, request: LeafRequest): Uint8Ar
     ...(own.cluster === undefined ? {} : { cluster: own.cluster }),
     headers: own.headers,
     protocol: TRACING_PROTOCOL,
+    provenance: true,
     remote_account: account,
     ...(own.jetstream ? { jetstream: true } : {}),
     ...(denied.length === 0 ? {} : { deny_pub: denied }),
@@ -208,6 +213,7 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     version: fields.text("version"),
     headers: fields.isSet("headers"),
     traces: fields.number("protocol") >= TRACING_PROTOCOL,
+    takesProvenance: fields.isSet("provenance"),
     isHub: fields.isSet("is_hub"),
     wantsIsolation: fields.isSet("isolate"),
     cluster: fields.text("cluster"),

@@ -5,8 +5,10 @@
 import { isReservedDestination } from "../../../protocol/subjects/reserved_subjects.ts";
 import type { PermissionRules, SubjectRules } from "../embedded_nats_options.ts";
 import type { Message } from "../messages/message.ts";
-import { DenyList } from "../security/mod.ts";
+import { checkDestinations, DenyList, Permissions } from "../security/mod.ts";
 import { OWN_JETSTREAM } from "./subject_filter.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 
 /** The inboxes of clients, mirrors and sources. What arrives there was requested by this side. */
 const ANY_INBOX = /^(_INBOX|\$JS\.[MS])\./;
@@ -18,37 +20,59 @@ export class LeafRights {
   readonly #outgoing: DenyList;
   /** The destinations at which an incoming delivery may have a denied stored subject. */
   readonly #exempt: RegExp;
+  /** For the destinations that the peer names; `undefined` if it may publish anywhere. */
+  readonly #permissions: Permissions | undefined;
 
   /** The rights of the user that the peer has logged in as. They restrict the peer, not what this side requests. */
-  static ofUser(rules?: PermissionRules): LeafRights {
-    return new LeafRights(rules?.publish?.deny, rules?.subscribe?.deny, ANY_INBOX);
+  static ofUser(rules: PermissionRules | undefined, clock: Clock): LeafRights {
+    return new LeafRights(rules?.publish, rules?.subscribe, ANY_INBOX, clock);
   }
 
   /** A remote's `deny_imports` and `deny_exports`. They restrict this side's clients too. */
-  static ofRemote(imports: SubjectRules, exports: SubjectRules): LeafRights {
-    return new LeafRights(imports.deny, exports.deny, COPY_INBOX);
+  static ofRemote(imports: SubjectRules, exports: SubjectRules, clock: Clock): LeafRights {
+    return new LeafRights(imports, exports, COPY_INBOX, clock);
   }
 
+  /** For a connection whose handshake is in progress. */
+  static readonly ALL: LeafRights = new LeafRights({}, {}, ANY_INBOX, undefined);
+
   /** Denying all of JetStream's subjects is the usual way to separate two domains, and leaves access by domain open. */
-  private constructor(incoming: readonly string[] = [], outgoing: readonly string[] = [], exempt: RegExp) {
-    const listOf = (entries: readonly string[]) =>
+  private constructor(
+    publish: SubjectRules = {},
+    subscribe: SubjectRules = {},
+    exempt: RegExp,
+    clock: Clock | undefined,
+  ) {
+    const listOf = (entries: readonly string[] = []) =>
       DenyList.forEveryGroup(entries.filter((entry) => !OWN_JETSTREAM.includes(entry)));
-    this.#incoming = listOf(incoming);
-    this.#outgoing = listOf(outgoing);
+    this.#incoming = listOf(publish.deny);
+    this.#outgoing = listOf(subscribe.deny);
     this.#exempt = exempt;
+    const isRestricted = (publish.allow?.length ?? 0) + (publish.deny?.length ?? 0) > 0;
+    this.#permissions = isRestricted && clock ? new Permissions({ publish, subscribe }, clock) : undefined;
   }
 
   /** Whether the peer may receive the message. */
   mayReceive(message: Message): boolean {
-    return !message.isRenamed || !this.#outgoing.withholds(message);
+    return !this.#outgoing.withholdsPayload(message);
   }
 
-  /** Whether the peer may send the message, which has been mapped if `isMapped`. */
-  maySend(message: Message, isMapped: boolean): boolean {
+  /** Returns the peer's message to pass on, or the subject for which it is refused. `isMapped`: it has been mapped. */
+  admit(message: Message, isMapped: boolean, domainPrefix: ByteText): Message | ByteText {
+    if (!this.#maySend(message, isMapped)) return publishedSubjectOf(message);
+    return this.#permissions === undefined ? message : checkDestinations(this.#permissions, message, domainPrefix);
+  }
+
+  #maySend(message: Message, isMapped: boolean): boolean {
     if (!message.isRenamed) return !isMapped || !this.#incoming.withholds(message);
     const destination = message.subjectText;
     // A command's handler would act on the stored subject, whereas permissions name the destination.
     if (isReservedDestination(destination)) return false;
     return (!isMapped && this.#exempt.test(destination)) || !this.#incoming.withholds(message);
   }
+}
+
+/** For the log: the subject under which the payload was published. */
+export function publishedSubjectOf(message: Message): ByteText {
+  return message.isRenamed ? message.shownText : message.provenance?.sources[0] ?? message.subjectText;
 }

@@ -2,6 +2,7 @@
 import { type ByteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { textOf } from "../../wire/frames.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
 
 const none = new Uint8Array(0);
 
@@ -47,11 +48,23 @@ export class Message {
   crossed = false;
   /** The original requester of a {@link crossed} message, for services that import another service. */
   requester: object | undefined = undefined;
+  /** `undefined` for an ordinary publish. */
+  provenance: Provenance | undefined = undefined;
   /** Whether a local subscriber may keep the message from other servers, or has done so. See `MessageBus.claim`. */
   claim: "closed" | "open" | "taken" = "closed";
 
   get isClaimed(): boolean {
     return this.claim === "taken";
+  }
+
+  /** Whether only NATS subscribers may get it. */
+  get isServerReply(): boolean {
+    return this.provenance?.kind === "reply";
+  }
+
+  /** Whether it has a reply subject that the server may reply to. */
+  get awaitsServer(): boolean {
+    return this.hasReply && this.provenance?.kind !== "muted";
   }
 
   get hasReply(): boolean {

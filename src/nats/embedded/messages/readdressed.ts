@@ -36,6 +36,7 @@ export function readdressed(from: Message, subject: Uint8Array, reply?: Uint8Arr
   message.payloadStart = from.payloadStart;
   message.payloadEnd = from.payloadEnd;
   message.origin = from.origin;
+  message.provenance = from.provenance;
   message.leafCluster = from.leafCluster;
   return message;
 }

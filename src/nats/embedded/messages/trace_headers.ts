@@ -5,9 +5,9 @@
 import { type ByteText, byteText, NO_BYTES, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { latin1Bytes, textOf } from "../../wire/frames.ts";
-import { setHeaders } from "../imports/mod.ts";
 import type { Message } from "./message.ts";
 import { readdressed } from "./readdressed.ts";
+import { setHeaders } from "./header_lines.ts";
 
 export const TRACE_DESTINATION = byteText`Nats-Trace-Dest`;
 export const TRACE_HOP = byteText`Nats-Trace-Hop`;

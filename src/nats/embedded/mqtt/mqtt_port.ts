@@ -124,8 +124,8 @@ export class MqttPort implements MqttHost, ClientPort {
   /** MQTT has only a user name and a password, so the password is also the token or the bearer JWT. */
   credentialsOf(given: Credentials): Credentials {
     const isJwt = given.password.startsWith("eyJ") && isUserJwt(given.password);
-    const { user, password, token, nkey, signature, jwt = "" } = given;
-    return { user, password, token: token || password, nkey, signature, jwt: isJwt ? password : jwt };
+    const { user, password, passwordBytes, token, nkey, signature, jwt = "" } = given;
+    return { user, password, passwordBytes, token: token || password, nkey, signature, jwt: isJwt ? password : jwt };
   }
 
   /** Applies the server's current options. */
@@ -172,7 +172,7 @@ export class MqttPort implements MqttHost, ClientPort {
     return () => service.close();
   }
 
-  tap(account: string, handler: (message: MqttMessage) => boolean): AccountTap {
+  tap(account: string, handler: (message: MqttMessage, isServerReply: boolean) => boolean): AccountTap {
     const { delivery, serverId } = this.#deps.server;
     const scope = `${this.#deps.clusterName() ?? serverId} ${this.options.group}`;
     const { names } = this;

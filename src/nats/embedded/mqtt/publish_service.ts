@@ -9,9 +9,11 @@ import type { Message } from "../messages/message.ts";
 import { ACKS, NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
 import { hasStatus, publishRaw, type Sender } from "./raw_messages.ts";
+import { REPLY } from "../../../protocol/provenance.ts";
 
 /** A consumer delivers a refused message again after a second. */
 const RETRY = '-NAK {"delay":1000000000}';
+const CONSUMER_REPLY = /^\$JS\.(ACK|FC)\./;
 
 const encoder = new TextEncoder();
 
@@ -45,9 +47,12 @@ export class PublishService implements Target {
   /** A message without a reply subject is ignored. It may be a service's reply, whose subject a stranger has chosen. */
   deliver(_subscription: NatsSubscription, message: Message): boolean {
     const { clock } = this.#deps;
-    if (!message.hasReply) return false;
+    if (!message.awaitsServer) return false;
     const [to, isFeed] = [bytesOf(message.replyText), message.subjectText === MQTT_FEED];
-    const reply = (text: string) => publishRaw(this, to, encoder.encode(text), { reply: "", headers: NOTHING });
+    // Only its replies to a consumer are commands.
+    const provenance = isFeed && CONSUMER_REPLY.test(message.replyText) ? undefined : REPLY;
+    const reply = (text: string) =>
+      publishRaw(this, to, encoder.encode(text), { reply: "", headers: NOTHING, provenance });
     // A consumer's flow control needs an empty reply.
     if (hasStatus(message)) return (clock.soon(() => reply("")), true);
     const isAck = isFeed && message.replyText.startsWith(ACKS);

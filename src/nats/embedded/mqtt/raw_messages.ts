@@ -19,7 +19,7 @@ export function publishRaw(
   sender: Sender,
   subject: Uint8Array,
   body: Uint8Array,
-  { reply, headers }: NatsParts,
+  { reply, headers, provenance }: NatsParts,
   recipients: Interested = sender.account.cache.find(subject, 0, subject.length),
 ): void {
   const message = new Message();
@@ -33,6 +33,7 @@ export function publishRaw(
   message.headerSize = headers.length;
   message.payload = payload;
   message.payloadEnd = payload.length;
+  message.provenance = provenance;
   message.origin = sender;
   sender.delivery.fromClient(sender.account.name, recipients, message);
 }

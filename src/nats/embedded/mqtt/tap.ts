@@ -21,7 +21,7 @@ export interface TapDependencies extends Sender {
   readonly id: string;
   /** The same for all servers that share a broker, and for no others. */
   readonly scope: string;
-  readonly handler: (message: MqttMessage) => boolean;
+  readonly handler: (message: MqttMessage, isServerReply: boolean) => boolean;
 }
 
 export class Tap implements AccountTap, Target {
@@ -108,13 +108,17 @@ export class Tap implements AccountTap, Target {
     if (subject === undefined || hasStatus(message) || isReservedSubject(subject) || subject.startsWith(this.inbox)) {
       return false;
     }
+    // The broker passes a reply on to its requester, but no MQTT client can request stored messages.
+    const isReply = message.isServerReply;
+    if (isReply && (message.isRenamed || message.provenance?.sources.length !== 0)) return false;
     const body = payload.slice(payloadStart + headerSize, payloadEnd);
     const properties = fromNats({
       reply: message.hasReply ? textOf(buffer.subarray(message.replyStart, message.replyEnd)) : "",
       headers: payload.subarray(payloadStart, payloadStart + headerSize),
     });
     const storedSubject = message.isRenamed ? message.shownText : undefined;
-    return handler({ subject, payload: body, properties, qos: 0, retain: false, lifetime: undefined, storedSubject });
+    const content = { payload: body, properties, qos: 0, retain: false, lifetime: undefined } as const;
+    return handler({ subject, ...content, storedSubject }, isReply);
   }
 
   /** The tap of another broker, for example on a leaf node, does get the messages. */

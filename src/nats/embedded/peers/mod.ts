@@ -8,3 +8,4 @@ export { type MessageVerbs, writePeerMessage } from "./message_writer.ts";
 export { PeerInterests } from "./peer_interests.ts";
 export { PeerMessage } from "./peer_message.ts";
 export { watchWrites } from "./write_watch.ts";
+export { writeProvenance } from "./provenance_line.ts";

@@ -2,6 +2,8 @@
 import { textOf } from "../../wire/frames.ts";
 import type { FrameParser } from "../../wire/parser.ts";
 import { Message } from "../messages/message.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
+import { readProvenance } from "./provenance_line.ts";
 
 const PLUS = 43;
 const BAR = 124;
@@ -17,6 +19,12 @@ const ACK_DOTS = 8;
 export class PeerMessage extends Message {
   /** The queue groups that the message is for, with one character per byte. */
   readonly queues: string[] = [];
+  #nextProvenance: Provenance | undefined;
+
+  /** Takes the line that describes the next message. */
+  expect(parser: FrameParser): void {
+    this.#nextProvenance = readProvenance(parser);
+  }
 
   /** Whether another server tracks the reply's latency: the reply subject ends in `.T`. */
   get isMeasured(): boolean {
@@ -27,6 +35,8 @@ export class PeerMessage extends Message {
   /** Fills the message from a frame whose subject is argument `first`. Returns `false` if the line is malformed. */
   read(parser: FrameParser, first: number, withHeader: boolean): boolean {
     const tokens = parser.tokens;
+    this.provenance = this.#nextProvenance;
+    this.#nextProvenance = undefined;
     // Arguments before the sizes are told apart by their count.
     const sizes = parser.tokenCount - (withHeader ? 2 : 1);
     const names = sizes - first;

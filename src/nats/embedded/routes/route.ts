@@ -9,7 +9,7 @@ import { routeVerbs } from "../../wire/verbs.ts";
 import type { Account, OwnInterest, ServerLink } from "../delivery/mod.ts";
 import type { Message } from "../messages/message.ts";
 import { slowDown } from "../output/mod.ts";
-import { type MessageVerbs, PeerInterests, writePeerMessage } from "../peers/mod.ts";
+import { type MessageVerbs, PeerInterests, writePeerMessage, writeProvenance } from "../peers/mod.ts";
 import { ROUTE_BUFFERS, Session } from "../sessions/mod.ts";
 import type { Interest } from "../subjects/mod.ts";
 import { untraced } from "../messages/trace_headers.ts";
@@ -239,6 +239,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
       this.close("Slow Consumer (Pending Bytes)");
       return false;
     }
+    if (this.peer?.takesProvenance === true) writeProvenance(this.outbox, message);
     writePeerMessage(
       this.outbox,
       this.#verbsFor(account, message.leafCluster),

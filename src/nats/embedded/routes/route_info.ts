@@ -15,6 +15,7 @@ export interface PeerInfo {
   readonly headers: boolean;
   /** Whether it traces the messages that it receives. */
   readonly traces: boolean;
+  readonly takesProvenance: boolean;
   readonly authRequired: boolean;
   /** `undefined` if INFO has none. */
   readonly cluster: string | undefined;
@@ -133,6 +134,7 @@ export function ownInfoLine(own: OwnInfo, nonce?: string): Uint8Array {
     lnoc: true,
     lnocu: true,
     resumable: true,
+    provenance: true,
   };
   return encoder.encode(`INFO ${JSON.stringify(info)} \r\n`);
 }
@@ -186,6 +188,7 @@ export function readPeerInfo(json: Uint8Array): PeerInfo | undefined {
       : 0,
     headers: fields.isSet("headers"),
     traces: fields.number("proto") >= TRACING_PROTOCOL,
+    takesProvenance: fields.isSet("provenance"),
     authRequired: fields.isSet("auth_required"),
     cluster: typeof fields.value("cluster") === "string" ? fields.text("cluster") : undefined,
     clusterDynamic: fields.isSet("cluster_dynamic"),

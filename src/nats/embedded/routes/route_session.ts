@@ -33,6 +33,9 @@ export class RouteSession extends Route {
       case Verb.RouteHeaderMessage:
         this.#deliver(parser);
         break;
+      case Verb.Provenance:
+        this.#message.expect(parser);
+        break;
       case Verb.RouteSubscribe:
         this.#subscribe(parser);
         break;

@@ -105,6 +105,7 @@ Deno.test("INFO on a route has what other servers need, and nothing that newer o
       lnoc: true,
       lnocu: true,
       resumable: true,
+      provenance: true,
     });
     await peer.close();
   });

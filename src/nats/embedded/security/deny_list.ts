@@ -1,8 +1,14 @@
 /** A deny list, and the only code that applies one. */
-import type { ByteText, PlainText } from "../../../protocol/bytes/byte_text.ts";
-import { matches } from "../../../protocol/subjects/subjects.ts";
+import { type ByteText, type PlainText, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
+import { matches, overlap } from "../../../protocol/subjects/subjects.ts";
 import type { Message } from "../messages/message.ts";
 import { covers, splitEntry, wireEntries } from "../subjects/mod.ts";
+import { ANY_SUBJECT } from "../../../protocol/provenance.ts";
+
+const DOLLAR = 36;
+const REQUEST_PREFIX = /^(\$MQTT\.publish\.|\$JS\.([^.]+\.)?API\.(?=\$))/;
+/** Denying the subjects of the protocols themselves says nothing about data of unknown subjects. */
+const PROTOCOL = /^(_STAN\.|_INBOX|\$SYS\.|\$JS\.)/;
 
 export class DenyList {
   readonly #entries: readonly ReturnType<typeof splitEntry>[];
@@ -34,14 +40,34 @@ export class DenyList {
     return this.#entries.filter((entry) => appliesTo(entry.queue, queue)).map(({ subject }) => subject);
   }
 
-  /**
-   * Whether a message must not reach its recipient. A consumer's delivery has two subjects, the deliver subject and the
-   * stored one that the recipient sees, and either may be denied.
-   */
-  withholds(message: Message, queue?: ByteText): boolean {
-    if (this.isEmpty) return false;
-    return this.denies(message.subjectText, queue) || (message.isRenamed && this.denies(message.shownText, queue));
+  /** Whether some subject that matches the pattern is denied. */
+  overlaps(pattern: ByteText, queue?: ByteText): boolean {
+    return this.#entries.some(({ subject, queue: denied }) =>
+      appliesTo(denied, queue) && overlap(subject, pattern) && !(pattern === ANY_SUBJECT && PROTOCOL.test(subject))
+    );
   }
+
+  /** Whether a message must not reach its recipient. */
+  withholds(message: Message, queue?: ByteText): boolean {
+    return !this.isEmpty && (this.denies(message.subjectText, queue) || this.withholdsPayload(message, queue));
+  }
+
+  /** Whether the payload was published under a denied subject, and now travels under another. */
+  withholdsPayload(message: Message, queue?: ByteText): boolean {
+    if (this.isEmpty) return false;
+    if (message.isRenamed && this.denies(message.shownText, queue)) return true;
+    if (message.provenance?.sources.some((source) => this.overlaps(source, queue))) return true;
+    const requested = requestedSubjectOf(message);
+    return requested !== undefined && this.denies(requested, queue);
+  }
+}
+
+/** Returns the subject that the message asks an MQTT broker or another domain to publish it under. */
+export function requestedSubjectOf(message: Message): ByteText | undefined {
+  if (message.buffer[message.subjectStart] !== DOLLAR) return undefined;
+  const subject = message.subjectText;
+  const prefix = REQUEST_PREFIX.exec(subject)?.[0];
+  return prefix === undefined ? undefined : sliceBytes(subject, prefix.length);
 }
 
 function appliesTo(denied: ByteText | undefined, queue: ByteText | undefined): boolean {

@@ -1,11 +1,11 @@
 /** What one user may publish and subscribe to. */
 import { type ByteText, byteTextOf, NO_BYTES, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
 import { MQTT_PUBLISH_PREFIX } from "../../../protocol/mqtt_names.ts";
-import { matches } from "../../../protocol/subjects/subjects.ts";
+import { hasWildcard, matches } from "../../../protocol/subjects/subjects.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { SubjectAccess } from "../../../protocol/subjects/topic_rules.ts";
 import { covers, type NatsSubscription, splitEntry, wireEntries, withoutDomain } from "../subjects/mod.ts";
-import { DenyList } from "./deny_list.ts";
+import { DenyList, requestedSubjectOf } from "./deny_list.ts";
 import type { Message } from "../messages/message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
@@ -99,6 +99,19 @@ export class Permissions {
     return allowed;
   }
 
+  /** As {@link mayPublishTo}, for every subject that matches the pattern. */
+  mayPublishToAll(pattern: ByteText, domainPrefix: ByteText): boolean {
+    if (!hasWildcard(pattern)) return this.mayPublishTo(pattern, domainPrefix);
+    return (this.#publishAllow?.some((entry) => covers(entry, pattern)) ?? true) &&
+      !this.#publishDeny.overlaps(pattern);
+  }
+
+  /** Whether the user may subscribe to the subject, if only in some queue group. */
+  mayListen(subject: ByteText): boolean {
+    return (this.#subscribeAllow?.some((entry) => covers(entry.subject, subject)) ?? true) &&
+      !this.#subscribeDeny.covers(subject);
+  }
+
   /** Whether a subscription may be made; `queue` is its group. */
   maySubscribe(subject: ByteText, queue: ByteText | undefined): boolean {
     return this.#subscriptionAllowed(subject, queue) && !this.#subscribeDeny.covers(subject, queue);
@@ -111,9 +124,13 @@ export class Permissions {
 
   /** Whether a message that matches a subscription may be delivered. */
   mayReceive(subscription: NatsSubscription, message: Message): boolean {
+    const { literal, queue } = subscription;
+    const deny = this.#subscribeDeny;
     // A literal subscription on a denied subject was refused in the first place.
-    if (subscription.literal && !message.isRenamed) return true;
-    return !this.#subscribeDeny.withholds(message, subscription.queue);
+    if (literal ? deny.withholdsPayload(message, queue) : deny.withholds(message, queue)) return false;
+    const requested = this.#subscribeAllow && requestedSubjectOf(message);
+    return requested === undefined || !message.subjectText.startsWith(MQTT_PUBLISH_PREFIX) ||
+      this.#subscriptionAllowed(requested, queue);
   }
 
   /** Records a delivered message, whose reply subject may now be published to. */
@@ -127,9 +144,9 @@ export class Permissions {
     this.#replies?.set(subject, { since: this.#clock.now(), sent: 0 });
   }
 
-  /** Whether the deny list withholds a subject from a subscriber. */
+  /** Whether a denial withholds what was published under this subject, on whichever subject it arrives. */
   denies(subject: ByteText, queue: ByteText | undefined): boolean {
-    return this.#subscribeDeny.denies(subject, queue);
+    return this.#subscribeDeny.denies(subject, queue) || this.#ordered?.decisionOn("read", subject) === "deny";
   }
 
   /** Returns the patterns that the deny list withholds from a subscriber. */
@@ -187,13 +204,16 @@ class AccessList {
     this.#rules = rules.map(({ access, pattern }) => ({ access, pattern: byteTextOf(pattern) }));
   }
 
-  /** As in MQTT's filters, a leading wildcard does not match a leading `$`. */
   permits(wanted: "read" | "write", subject: ByteText): boolean {
+    return (this.decisionOn(wanted, subject) ?? "deny") !== "deny";
+  }
+
+  /** As in MQTT's filters, a leading wildcard does not match a leading `$`. */
+  decisionOn(wanted: "read" | "write", subject: ByteText): SubjectAccess["access"] | undefined {
     const isHidden = subject.startsWith("$");
     for (const { access, pattern } of this.#rules) {
       if (access !== wanted && access !== "readwrite" && access !== "deny") continue;
-      if ((!isHidden || pattern.startsWith("$")) && covers(pattern, subject)) return access !== "deny";
+      if ((!isHidden || pattern.startsWith("$")) && covers(pattern, subject)) return access;
     }
-    return false;
   }
 }

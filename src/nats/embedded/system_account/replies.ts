@@ -2,6 +2,7 @@
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { textOf } from "../../wire/frames.ts";
 import type { InProcessBus } from "../bus/in_process_bus.ts";
+import { REPLY } from "../../../protocol/provenance.ts";
 
 /** One message: JSON, which is encoded already if it is long. */
 export type Reply = string | Uint8Array;
@@ -21,8 +22,8 @@ export function replierOf(bus: InProcessBus, request: Inbound): (replies: Reply 
     }
     for (const bytes of [replies].flat().map(bytesOf)) {
       // A page may exceed `max_payload`. nats-server sends such replies too.
-      if (bytes.length <= bus.maxPayload) bus.publish(to, bytes);
-      else bus.publishAs(to, to, NONE, bytes, 0, 0, bytes.length);
+      if (bytes.length <= bus.maxPayload) bus.publish(to, bytes, 0, bytes.length, REPLY);
+      else bus.publishAs(to, to, NONE, bytes, 0, 0, bytes.length, REPLY);
     }
   };
 }
@@ -38,5 +39,5 @@ async function sendCompressed(bus: InProcessBus, to: Uint8Array, reply: Uint8Arr
   const message = new Uint8Array(headers.length + body.length);
   message.set(headers);
   message.set(body, headers.length);
-  bus.publishAs(to, to, NONE, message, 0, headers.length, message.length);
+  bus.publishAs(to, to, NONE, message, 0, headers.length, message.length, REPLY);
 }

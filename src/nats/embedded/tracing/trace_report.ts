@@ -4,11 +4,11 @@ import { type ByteText, byteText } from "../../../protocol/bytes/byte_text.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
-import { setHeaders } from "../imports/mod.ts";
 import type { Message } from "../messages/message.ts";
 import { timeText } from "../pages/mod.ts";
 import { textMessage } from "../messages/text_message.ts";
 import type { TraceRequest } from "./trace_request.ts";
+import { setHeaders } from "../messages/header_lines.ts";
 
 /** Later events are left out. */
 const MAX_EVENTS = 4_096;

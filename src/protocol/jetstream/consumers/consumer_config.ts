@@ -2,8 +2,9 @@
 import type { Nanos } from "../../units.ts";
 import { type ApiError, invalidConsumer } from "../api_error.ts";
 import { parseApiTime } from "../api_time.ts";
-import { DEAD_LETTER, type MetadataOptions, ORDER_BY, refusalToChangeOrder } from "./consumer_metadata.ts";
+import { type MetadataOptions, ORDER_BY, refusalToChangeOrder } from "./consumer_metadata.ts";
 import type { Priorities } from "./priority_groups.ts";
+import { DEAD_LETTER } from "../destinations.ts";
 
 export type DeliverPolicy = "all" | "last" | "new" | "by_start_sequence" | "by_start_time" | "last_per_subject";
 export type AckPolicy = "none" | "all" | "explicit" | "flow_control";

@@ -7,9 +7,9 @@ import { type ApiError, invalidConsumer } from "../api_error.ts";
 import type { ConsumerConfig } from "./consumer_config.ts";
 import { isLiteralSubject } from "../names.ts";
 import { type StreamConfig, takesIn } from "../streams/stream_config.ts";
+import { DEAD_LETTER } from "../destinations.ts";
 
 export const ORDER_BY = "nss.order_by";
-export const DEAD_LETTER = "nss.dead_letter";
 
 export interface MetadataOptions {
   /** The positions of the subject tokens that form the ordering key, ascending from 1. Empty: the whole subject. */

@@ -17,6 +17,7 @@ import {
   type ApiError,
   ApiErrors,
   badRequest,
+  CLIENTS_ONLY_HEADER,
   internalError,
   invalidJson,
   JsonFields,
@@ -37,6 +38,8 @@ import { apiPrefixes, routeOf } from "./api_subjects.ts";
 import { type HeldPull, RequestReplay } from "./request_replay.ts";
 import { sendStatus } from "../statuses.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
+import { replyFrom } from "../../../protocol/provenance.ts";
+import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;
@@ -53,7 +56,6 @@ const MEMBER_PATTERNS = ["*", "*.>"];
 
 const NONE = new Uint8Array(0);
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
 /** The result fields that nats-server also sends with an error, by reply type. */
 const ZERO_RESULTS: ReadonlyMap<string, object> = new Map([
@@ -73,6 +75,8 @@ export interface ApiRequest {
   readonly client?: object | undefined;
   /** Unknown fields are ignored. */
   readonly isLenient?: boolean | undefined;
+  /** The requester may not publish to the destination in its configuration. */
+  readonly isClientsOnly?: boolean;
 }
 
 /** A JSON reply, or `undefined` if the handler has replied by other means. */
@@ -231,9 +235,11 @@ export class Api {
     const size = payloadEnd - payloadStart;
     const text = size > JSON_LENGTH_MAX ? "" : decodeText(buffer, payloadStart, payloadEnd).trim();
     const client = route?.operation.replyType === "" ? undefined : this.#advisories.auditedClient();
-    const request = { names: route?.names ?? [], text, reply, subject, client, isLenient: this.#deps.isLenient };
+    const headers = message.headersStart === payloadStart ? "" : decodeText(buffer, message.headersStart, payloadStart);
+    const options = { isLenient: this.#deps.isLenient, isClientsOnly: headers.includes(`\n${CLIENTS_ONLY_HEADER}:`) };
+    const request = { names: route?.names ?? [], text, reply, subject, client, ...options };
     const rejection = route?.isWellFormed === true
-      ? payloadRejection(size, text) ?? levelRejection(message, route.operation, text)
+      ? payloadRejection(size, text) ?? levelRejection(headers, route.operation, text)
       : { error: badRequest(refusalOfApiRequest(subject, subject.slice(prefix.length))), status: "503" };
     if (rejection !== undefined) {
       if (!this.#isLeading) return;
@@ -361,15 +367,17 @@ export class Api {
     if (this.#deps.outbound.leading) this.#publish(type, request, result);
   }
 
-  #publish(type: string, { reply, subject = "", text, client }: ApiRequest, result: object): void {
+  #publish(type: string, { names, reply, subject = "", text, client }: ApiRequest, result: object): void {
     const { bus, journal } = this.#deps;
     const response = this.#jsonOf(type, result);
     const bytes = encoder.encode(response);
+    const stored = "message" in result ? result.message as { readonly subject: string } : undefined;
+    const provenance = stored && replyFrom(names[0] ?? "", byteTextOf(stored.subject));
     // A stored message in base64, or a long list, may exceed max_payload. nats-server sends such replies too.
-    if (bytes.length <= bus.maxPayload) bus.publish(reply, bytes);
-    else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length);
+    if (bytes.length <= bus.maxPayload) bus.publish(reply, bytes, 0, bytes.length, provenance);
+    else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length, provenance);
     // The audit advisory must not reveal messages to its subscribers.
-    if ("message" in result) return;
+    if (stored !== undefined) return;
     this.#advisories.audit({ server: journal.nodeId, client, subject, request: text, response });
   }
 
@@ -393,10 +401,7 @@ function payloadRejection(size: number, text: string): Rejection | undefined {
 }
 
 /** A nats-server asks for its own API level when it creates the consumer of a mirror or source, which this server can feed. */
-function levelRejection(message: Inbound, { replyType }: ApiOperation, text: string): Rejection | undefined {
-  const { buffer, headersStart, payloadStart } = message;
-  if (headersStart === payloadStart) return undefined;
-  const headers = decoder.decode(buffer.subarray(headersStart, payloadStart));
+function levelRejection(headers: string, { replyType }: ApiOperation, text: string): Rejection | undefined {
   const required = /\nNats-Required-Api-Level: *(\S+)/.exec(headers)?.[1];
   if (required === undefined || !exceedsApiLevel(required)) return undefined;
   const isForOrigin = replyType.startsWith("consumer_") && /"(direct|sourcing)": *true/i.test(text);

@@ -15,6 +15,7 @@ import {
   pauseLeft,
   refusalOfConsumerNames,
   refusalToChangeConsumer,
+  withAudience,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import { generatedConsumerName } from "../../../protocol/jetstream/unique_names.ts";
@@ -82,7 +83,8 @@ export function createConsumer(
     );
     const createFrom = (read: ConsumerConfig | ApiError) => {
       const config = isApiError(read) ? read : withinLimits(deps, channel, read, given);
-      return isApiError(config) ? config : createOn(deps, channel, { name, action, config });
+      if (isApiError(config)) return config;
+      return createOn(deps, channel, { name, action, config: withAudience(config, request.isClientsOnly === true) });
     };
     const read = runInSlices(steps, deps.clock);
     return isLater(read) ? read.then(createFrom) : createFrom(read);

@@ -14,6 +14,7 @@ import {
   readStreamConfigInSteps,
   settingOfNewerRelease,
   type StreamConfig,
+  withAudience,
 } from "../../../protocol/jetstream/mod.ts";
 import { type ServerLimits, withinWindowLimit } from "../../../protocol/jetstream/server_limits.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -65,8 +66,9 @@ export async function admitStream(
   };
   const unlimited = await read(Infinity);
   if (isApiError(unlimited)) return unlimited;
+  const recorded = withAudience(unlimited, request.isClientsOnly === true);
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
-  const requested = withinWindowLimit(deps.serverLimits ?? {}, unlimited, isDefaultWindow);
+  const requested = withinWindowLimit(deps.serverLimits ?? {}, recorded, isDefaultWindow);
   if (isApiError(requested)) return requested;
   // The `nats` tool sets `allow_atomic` unasked, so during an upgrade the reply shows it off and batches are refused.
   const { allow_atomic: _atomic, ...withoutAtomic } = requested;

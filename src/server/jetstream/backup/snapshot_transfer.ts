@@ -12,6 +12,8 @@ import type { LoaderDependencies } from "../load/stream_loader.ts";
 import { TransferAborted, TransferWait } from "./transfer_wait.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
+import { SubjectSummary } from "../../../protocol/provenance.ts";
+import { byteTextIn } from "../../../protocol/bytes/byte_text.ts";
 
 const KIB = 1024;
 const CHUNK_SIZE = { min: KIB, usual: 128 * KIB, max: 1024 * KIB };
@@ -43,6 +45,8 @@ export class SnapshotTransfer {
   readonly #pauses: Pauses;
   readonly #chunk: Uint8Array;
   #filled = 0;
+  /** Of the messages so far, because any chunk may hold a part of an earlier one. */
+  readonly #subjects: SubjectSummary;
   /** In chunks. */
   readonly #window: number;
   #sent = 0;
@@ -57,6 +61,7 @@ export class SnapshotTransfer {
     this.#config = shownStreamConfig(channel.stream.config);
     this.#isChecked = options.isChecked;
     this.#messages = new SnapshotMessages(deps, channel);
+    this.#subjects = new SubjectSummary(channel.stream.config.name);
     this.#consumers = options.consumers;
     this.#to = encoder.encode(options.deliverSubject);
     this.#ackPrefix = `$JS.SNAPSHOT.ACK.${channel.stream.config.name}.${deps.nuid.next()}`;
@@ -114,7 +119,10 @@ export class SnapshotTransfer {
     for (let isDone = false; !isDone;) {
       const pieces: Uint8Array[] = [];
       try {
-        isDone = await messages.read((message) => void pieces.push(...writer.add(message)));
+        isDone = await messages.read((message) => {
+          this.#subjects.add(byteTextIn(message.subject));
+          pieces.push(...writer.add(message));
+        });
       } catch (error) {
         throw error instanceof BadArchive ? new TransferAborted(error.message) : error;
       }
@@ -160,7 +168,7 @@ export class SnapshotTransfer {
     await this.#wait.until(() => this.#sent - this.#acknowledged < this.#window);
     const reply = encoder.encode(`${this.#ackPrefix}.${this.#filled}.${++this.#sent}`);
     const isSent = bus.isHeard?.(this.#to) !== false &&
-      bus.publishRequest(this.#to, reply, this.#chunk.subarray(0, this.#filled));
+      bus.publishRequest(this.#to, reply, this.#chunk.subarray(0, this.#filled), this.#subjects.reply);
     if (!isSent) throw new TransferAborted("No Interest", 408);
     this.#filled = 0;
   }

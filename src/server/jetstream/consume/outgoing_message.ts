@@ -8,6 +8,7 @@ import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import type { Consumer } from "../../../streaming/mod.ts";
 import { ackPrefix, AckSubjectWriter } from "./ack_subject.ts";
 import { pendingAfter } from "../read/contents.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
 
 const NONE: Uint8Array = new Uint8Array(0);
 const NO_HEADERS = new TextEncoder().encode("NATS/1.0\r\n");
@@ -88,12 +89,12 @@ export class OutgoingMessage {
    * A subscriber's connection can refuse one particular message, for example a leaf node with a lower `max_payload`.
    * That counts as sent and lost in transit, so that the message does not block the consumer.
    */
-  sendTo(inbox: Uint8Array, header = ""): boolean {
+  sendTo(inbox: Uint8Array, header = "", provenance?: Provenance): boolean {
     const { payload, start, data, end } = header === ""
       ? { payload: this.#payload, start: this.#start, data: this.#data, end: this.#end }
       : this.#with(header);
     const bus = this.#bus;
-    return bus.publishAs!(inbox, this.#subject, this.#ackSubject, payload, start, data, end) ||
+    return bus.publishAs!(inbox, this.#subject, this.#ackSubject, payload, start, data, end, provenance) ||
       (bus.connected && bus.isHeard!(inbox));
   }
 

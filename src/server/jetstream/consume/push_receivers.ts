@@ -1,6 +1,6 @@
 /** The subscribers of a push consumer's deliver subject. */
 import type { MessageBus } from "../../../ports/message_bus.ts";
-import { MILLISECOND } from "../../../protocol/jetstream/mod.ts";
+import { MILLISECOND, provenanceOf } from "../../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { ackCapacity, type Consumer } from "../../../streaming/mod.ts";
 import { FlowWindow } from "./flow_window.ts";
@@ -66,7 +66,8 @@ export class PushReceivers implements Receivers {
   }
 
   send(message: OutgoingMessage, now: Millis): boolean {
-    if (!this.isActive() || this.#isStalled || !message.sendTo(this.lastSubject)) return false;
+    if (!this.isActive() || this.#isStalled) return false;
+    if (!message.sendTo(this.lastSubject, "", provenanceOf(this.#consumer.config))) return false;
     this.#sentAt = now;
     if (this.#consumer.config.flow_control !== true) return true;
     if (this.#window.sent(Math.max(message.size, this.#leastWeight))) this.#requestFlowReply();
@@ -99,7 +100,7 @@ export class PushReceivers implements Receivers {
     const stalled: Record<string, string> = this.#flowRequest === ""
       ? {}
       : { "Nats-Consumer-Stalled": this.#flowRequest };
-    sendStatus(this.#bus, this.lastSubject, "100 Idle Heartbeat", { ...heartbeatOf(this.#consumer), ...stalled });
+    this.#sendStatus("100 Idle Heartbeat", { ...heartbeatOf(this.#consumer), ...stalled });
     this.#sentAt = now;
     this.#requestAcks();
   }
@@ -137,7 +138,11 @@ export class PushReceivers implements Receivers {
   #requestFlowReply(): void {
     const { name, sub } = this.#consumer;
     this.#flowRequest = `$JS.FC.${sub.channel.stream.config.name}.${name}.${this.#uniqueId()}`;
-    sendStatus(this.#bus, this.lastSubject, "100 FlowControl Request", {}, encoder.encode(this.#flowRequest));
+    this.#sendStatus("100 FlowControl Request", {}, encoder.encode(this.#flowRequest));
+  }
+
+  #sendStatus(status: string, headers: Readonly<Record<string, number | string>>, reply?: Uint8Array): void {
+    sendStatus(this.#bus, this.lastSubject, status, headers, reply, provenanceOf(this.#consumer.config));
   }
 
   get #isStalled(): boolean {

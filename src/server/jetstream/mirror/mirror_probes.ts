@@ -7,6 +7,7 @@ import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { RequestThrottle } from "./request_throttle.ts";
+import { PUBLISH } from "../../../protocol/provenance.ts";
 
 const INTERVAL: Millis = 10_000;
 /** No reply is expected later than this. A full flow control window takes 90 minutes at 50 kbit/s. */
@@ -42,7 +43,7 @@ export function sendProbes(
   };
   const ask = async (subject: string, index: number, timeout: Millis) => {
     const sentAt = clock.now();
-    const { kind } = await bus.request(subject, payload, timeout);
+    const { kind } = await bus.request(subject, payload, timeout, undefined, PUBLISH);
     if (!isActive || kind === "timeout" || (kind !== "reply" && index > 0)) return;
     cancel();
     ended(index, clock.now() - sentAt);

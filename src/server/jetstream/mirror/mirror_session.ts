@@ -35,6 +35,7 @@ import {
 import type { CopyProgress } from "./origin_check.ts";
 import { type HeldMessage, isSameMessage } from "./origin_history.ts";
 import type { RecentCopies } from "./recent_copies.ts";
+import { PUBLISH } from "../../../protocol/provenance.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
 const HEARTBEAT_OR_FLOW_CONTROL = 100;
@@ -333,8 +334,8 @@ export class MirrorSession {
       if (acks) {
         const headers = encoder.encode(ackHeaders(last));
         this.#acked = last.sequence;
-        bus.publishAs!(to, to, NONE, headers, 0, headers.length, headers.length);
-      } else bus.publish(to, NONE);
+        bus.publishAs!(to, to, NONE, headers, 0, headers.length, headers.length, PUBLISH);
+      } else bus.publish(to, NONE, 0, 0, PUBLISH);
       const isStillStalled = isHeartbeat && this.#last === last && this.#lastFlowSubject === flowSubject;
       if (!isStillStalled || this.#stall !== undefined) return;
       // The probe follows the reply, so a heartbeat that arrives after its answer was sent in spite of the reply.

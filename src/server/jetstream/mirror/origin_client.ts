@@ -20,6 +20,7 @@ import {
   type Reply,
 } from "./mirror_protocol.ts";
 import { holdRequest, type Sighting, surveyRequest, type SurveyStart, type TemporaryRequest } from "./origin_survey.ts";
+import { PUBLISH } from "../../../protocol/provenance.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
 const TIMEOUT: Millis = 5_000;
@@ -82,7 +83,7 @@ export class OriginClient {
 
   /** Fails after a fixed time, whatever the state of the link. */
   async attempt(subject: string, body?: object): Promise<Reply> {
-    return parsed(subject, await this.#deps.bus.request(subject, payloadOf(body), TIMEOUT));
+    return parsed(subject, await this.#deps.bus.request(subject, payloadOf(body), TIMEOUT, undefined, PUBLISH));
   }
 
   async create(wanted: WantedConsumer): Promise<OriginConsumer | ApiError> {
@@ -206,7 +207,7 @@ export class OriginClient {
       });
     });
     this.#waits.add(end);
-    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, further).then(settle);
+    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, further, PUBLISH).then(settle);
     return promise;
   }
 }

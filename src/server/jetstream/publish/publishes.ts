@@ -154,7 +154,7 @@ export class StreamPublishes implements PlainReplies {
       buffered: { keyOf: (message) => keyOf(endpoint, message), replay: (message) => this.#admit(channel, message) },
       transform: transform && new SubjectRewriting(transform, isExact),
       draws: machine.isClustered ? undefined : { count: 0 },
-      republish: republish && new Republishing(bus, config.name, republish, isExact),
+      republish: republish && new Republishing(bus, config, republish, isExact),
     };
     this.#endpoints.set(channel, endpoint);
     endpoint.subscriptions.handler = (message) => this.#receive(channel, endpoint, message);

@@ -3,7 +3,9 @@ import type { MessageBus } from "../../../ports/message_bus.ts";
 import { bytesOf, type ByteText, byteTextIn, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import {
   isSubject,
+  provenanceOf,
   type RepublishRule,
+  type StreamConfig,
   type SubjectRule,
   timesRepublishedBy,
 } from "../../../protocol/jetstream/mod.ts";
@@ -19,6 +21,7 @@ import { type Channel, isOfInterest, type Machine } from "../../../streaming/mod
 import { sendWithAddedHeaders } from "../read/added_headers.ts";
 import { apiTime } from "../read/stored_copy.ts";
 import { appliesTo, Feature, supports } from "../../../protocol/features.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -89,13 +92,15 @@ function drawsFrom(seed: number): Draw {
 export class Republishing {
   readonly #bus: MessageBus;
   readonly #stream: string;
+  readonly #provenance: Provenance;
   readonly #rewriting: SubjectRewriting;
   readonly #headersOnly: boolean;
   readonly #parts = new MessageParts();
 
-  constructor(bus: MessageBus, stream: string, rule: RepublishRule, isExact: boolean) {
+  constructor(bus: MessageBus, config: StreamConfig, rule: RepublishRule, isExact: boolean) {
     this.#bus = bus;
-    this.#stream = stream;
+    this.#stream = config.name;
+    this.#provenance = provenanceOf(config);
     this.#rewriting = new SubjectRewriting(rule, isExact);
     this.#headersOnly = rule.headers_only === true;
   }
@@ -126,7 +131,7 @@ export class Republishing {
       `Nats-Last-Sequence: ${previous}\r\n` +
       (this.#headersOnly ? `Nats-Msg-Size: ${parts.dataEnd - parts.dataStart}\r\n` : "");
     const data = this.#headersOnly ? NONE : bytes.subarray(parts.dataStart, parts.dataEnd);
-    sendWithAddedHeaders(this.#bus, to, headers, lines, data);
+    sendWithAddedHeaders(this.#bus, to, headers, lines, data, this.#provenance);
   }
 }
 
@@ -141,7 +146,7 @@ export function republishStored(
   if (stream?.config.republish === undefined || outcome.kind !== "published") return;
   const republishing = new Republishing(
     bus,
-    stream.config.name,
+    stream.config,
     stream.config.republish,
     appliesTo(machine, channel.stream, Feature.byteTransforms),
   );

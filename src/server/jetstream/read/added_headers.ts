@@ -3,6 +3,7 @@ import type { MessageBus } from "../../../ports/message_bus.ts";
 import { copyBytes } from "../../../protocol/bytes/bytes.ts";
 import { encodeText } from "../../../protocol/bytes/text.ts";
 import type { Offset } from "../../../protocol/units.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
 
 const NONE = new Uint8Array(0);
 const EMPTY_HEADERS = new TextEncoder().encode("NATS/1.0\r\n\r\n");
@@ -29,9 +30,10 @@ export function sendWithAddedHeaders(
   headers: Uint8Array,
   lines: string,
   data: Uint8Array,
+  provenance: Provenance,
 ): void {
   // UTF-8 needs at most three bytes per UTF-16 unit.
   const payload = payloadBuffer(headers.length + 3 * lines.length + data.length);
   const dataStart = encodeText(`${lines}\r\n`, payload, beginHeaders(headers, 0, headers.length, payload));
-  bus.publishAs!(to, to, NONE, payload, 0, dataStart, copyBytes(data, 0, data.length, payload, dataStart));
+  bus.publishAs!(to, to, NONE, payload, 0, dataStart, copyBytes(data, 0, data.length, payload, dataStart), provenance);
 }

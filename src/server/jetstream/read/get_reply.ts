@@ -6,6 +6,8 @@ import { encodeText } from "../../../protocol/bytes/text.ts";
 import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import { beginHeaders, payloadBuffer } from "./added_headers.ts";
 import { API_TIME_BYTES, type StoredUse, writeApiTime } from "./stored_copy.ts";
+import { replyFrom } from "../../../protocol/provenance.ts";
+import { byteTextIn } from "../../../protocol/bytes/byte_text.ts";
 
 const NONE = new Uint8Array(0);
 const [STREAM, SUBJECT, SEQUENCE, TIME] = [
@@ -35,8 +37,9 @@ export function replyingWithMessage(
     parts.find(stored, start, end);
     const { subjectStart, subjectEnd, headersStart, headersEnd, dataStart, dataEnd, timeStart } = parts;
     const size = subjectEnd - subjectStart + headersEnd - headersStart + dataEnd - dataStart;
+    const provenance = replyFrom(stream, byteTextIn(stored, subjectStart, subjectEnd));
     if (lines === undefined) {
-      bus.publishAs!(to, to, NONE, stored, dataStart, dataStart, dataEnd);
+      bus.publishAs!(to, to, NONE, stored, dataStart, dataStart, dataEnd, provenance);
       return size;
     }
     varints.reset(stored, timeStart, end);
@@ -47,7 +50,7 @@ export function replyingWithMessage(
     at = encodeText(TIME, into, writeDecimal(sequence, into, at));
     at = encodeText(CRLF, into, writeApiTime(timeStart === 0 ? 0n : varints.readInt64(), into, at));
     at = encodeText(lines + CRLF, into, at);
-    bus.publishAs!(to, to, NONE, into, 0, at, copyBytes(stored, dataStart, dataEnd, into, at));
+    bus.publishAs!(to, to, NONE, into, 0, at, copyBytes(stored, dataStart, dataEnd, into, at), provenance);
     return size;
   };
 }

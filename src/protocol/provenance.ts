@@ -1,0 +1,94 @@
+/**
+ * What the server knows about a message besides its subject. Permissions are checked where a client connects, and the
+ * server acts elsewhere, so this travels with the message. It only ever restricts what happens to it.
+ */
+import { type ByteText, byteText, byteTextIn, sliceBytes } from "./bytes/byte_text.ts";
+import { BROKER_STREAM } from "./mqtt_names.ts";
+
+export interface Provenance {
+  /**
+   * - `reply`: the server sends it to a subject that a client has named, and may have no right to publish to. It reaches
+   *   NATS subscribers only.
+   * - `muted`: its publisher has no right to its reply subject, so the server does not reply.
+   */
+  readonly kind: "publish" | "reply" | "muted";
+  /** Subjects or patterns that cover those of the stored messages in its payload. Deny lists apply to them. */
+  readonly sources: readonly ByteText[];
+}
+
+export const PUBLISH: Provenance = { kind: "publish", sources: [] };
+export const REPLY: Provenance = { kind: "reply", sources: [] };
+export const MUTED: Provenance = { kind: "muted", sources: [] };
+
+export const ANY_SUBJECT: ByteText = byteText`>`;
+
+/** In bytes. The sources must fit into a protocol line between servers. */
+const SOURCES_MAX = 1_024;
+/** The number of tokens that a summary keeps when it first exceeds that size. */
+const FIRST_DEPTH = 4;
+
+/** The inboxes of clients, STAN publishers, mirrors and sources. */
+const INBOX = /^(_INBOX[^.]*|_STAN\.acks|\$JS\.[MS])\./;
+const INBOX_BYTES = new TextEncoder().encode("_INBOX.");
+
+export function isInbox(subject: string): boolean {
+  return INBOX.test(subject);
+}
+
+/** As {@link isInbox}, without a string for the usual prefix. */
+export function isInboxAt(bytes: Uint8Array, start: number, end: number): boolean {
+  let same = 0;
+  while (same < INBOX_BYTES.length && start + same < end && bytes[start + same] === INBOX_BYTES[same]) same++;
+  return same === INBOX_BYTES.length || isInbox(byteTextIn(bytes, start, end));
+}
+
+/** Returns the provenance of a reply with one message of the stream. */
+export function replyFrom(stream: string, subject: ByteText): Provenance {
+  if (stream !== BROKER_STREAM && subject.length < SOURCES_MAX) return { kind: "reply", sources: [subject] };
+  const summary = new SubjectSummary(stream);
+  summary.add(subject);
+  return summary.reply;
+}
+
+/** Covers any number of subjects with a few patterns, by keeping fewer of their tokens as they grow. */
+export class SubjectSummary {
+  #patterns = new Set<ByteText>();
+  #size = 0;
+  #depth: number;
+
+  /** The broker's stream holds the messages of any topic, under subjects of its own. */
+  constructor(stream: string | undefined) {
+    this.#depth = stream === BROKER_STREAM ? 0 : Infinity;
+  }
+
+  /** The provenance of a reply with the messages so far. */
+  get reply(): Provenance {
+    return { kind: "reply", sources: [...this.#patterns] };
+  }
+
+  add(subject: ByteText): void {
+    this.#include(subject);
+    while (this.#size > SOURCES_MAX) {
+      const patterns = this.#patterns;
+      [this.#patterns, this.#size, this.#depth] = [new Set(), 0, Math.min(FIRST_DEPTH, this.#depth - 1)];
+      for (const pattern of patterns) this.#include(pattern);
+    }
+  }
+
+  #include(subject: ByteText): void {
+    const pattern = truncated(subject, this.#depth);
+    if (subject === "" || this.#patterns.has(pattern)) return;
+    this.#patterns.add(pattern);
+    this.#size += pattern.length + 1;
+  }
+}
+
+/** Replaces the tokens after the first `depth` by a wildcard. */
+function truncated(subject: ByteText, depth: number): ByteText {
+  let end = 0;
+  for (let kept = 0; kept < depth; kept++) {
+    end = subject.indexOf(".", end) + 1;
+    if (end === 0) return subject;
+  }
+  return byteText`${sliceBytes(subject, 0, end)}>`;
+}
