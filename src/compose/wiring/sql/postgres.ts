@@ -15,6 +15,7 @@ import { checkingServer } from "./postgres_tls.ts";
 import { hiding, IDLE_TRANSACTION, linkFailure, type Place, ReadOnlyServer, type TlsFiles } from "./database_errors.ts";
 import { type ConnectionPool, PooledDatabase } from "./pooled_database.ts";
 import { requiringChannelBinding } from "./postgres_channel_binding.ts";
+import { containingInputErrors } from "./postgres_input.ts";
 
 /** The part of the package's interface that is used. The package has no types. */
 interface Client {
@@ -109,7 +110,7 @@ export async function connectPostgres(
       ssl: tls === undefined ? false : tlsOptions(tls.verify, files),
       enableChannelBinding: channelBinding !== undefined,
       Client: checkingServer(
-        channelBinding === "require" ? requiringChannelBinding(Client) : Client,
+        containingInputErrors(channelBinding === "require" ? requiringChannelBinding(Client) : Client),
         files?.check,
       ),
       application_name: name,
