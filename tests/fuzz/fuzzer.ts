@@ -29,7 +29,7 @@ export interface Fuzzer {
   readonly counts: ReadonlyMap<string, number>;
 }
 
-/** Starts a cluster of one node, which has every kind of port. `verifies`: its TLS ports demand a client certificate. */
+/** Starts a cluster of one node, which has every kind of port. `verifies`: its TLS ports demand a client certificate, as routes with TLS do. */
 export async function startFuzzer(fixture: Scenario, usesTls: boolean, verifies = usesTls): Promise<Fuzzer> {
   const [client, webSocket, mqtt, leaf, route, link, monitor, hub] = freePorts(8) as number[];
   const files = ["cert_file", "key_file", "ca_file"].map((key, i) =>
@@ -53,7 +53,9 @@ export async function startFuzzer(fixture: Scenario, usesTls: boolean, verifies 
       cluster { node_id: n, bootstrap: true, links_listen: "127.0.0.1:${link}" } }
     websocket { listen: 127.0.0.1:${webSocket}, compression: true, handshake_timeout: "60s", ${tls || "no_tls: true"} }
     mqtt { listen: 127.0.0.1:${mqtt}, ${tls} }
-    cluster { name: fuzz, listen: 127.0.0.1:${route}, authorization { user: fuzz, password: p }, ${tls} }
+    cluster { name: fuzz, listen: 127.0.0.1:${route}, authorization { user: fuzz, password: p }, ${
+      verifies ? tls : ""
+    } }
     leafnodes { listen: 127.0.0.1:${leaf}, compression: s2_fast, reconnect: "50ms", remotes: [${remotes}], ${tls} }`,
   );
   const [first, later] = usesTls ? ["first", "after info"] as const : [];
@@ -64,7 +66,7 @@ export async function startFuzzer(fixture: Scenario, usesTls: boolean, verifies 
     { name: "MQTT over WebSocket", port: webSocket, conversation: traffic.mqtt, tls: first, webSocket: "/mqtt" },
     { name: "leaf", port: leaf, conversation: traffic.leaf, tls: later, acceptsS2: true },
     { name: "leaf over WebSocket", port: webSocket, conversation: traffic.leaf, tls: first, webSocket: "/leafnode" },
-    { name: "route", port: route, conversation: traffic.route, tls: first },
+    { name: "route", port: route, conversation: traffic.route, tls: verifies ? first : undefined },
     { name: "direct link", port: link, conversation: traffic.stranger },
     { name: "monitoring", port: monitor, conversation: traffic.http, tls: first },
   ];
