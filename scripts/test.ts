@@ -43,6 +43,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/cluster/peer_remove_test.ts",
   "tests/scenarios/cluster/streams_without_cluster_test.ts",
   "tests/scenarios/cluster/three_hosts_test.ts",
+  "tests/scenarios/cluster/time_model_test.ts",
   "tests/scenarios/cluster/wrong_clocks_test.ts",
   "tests/scenarios/config_files_test.ts",
   "tests/scenarios/corrupt_files_test.ts",

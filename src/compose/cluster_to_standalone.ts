@@ -93,7 +93,7 @@ async function keepRecords(
   const store = encryption === undefined ? plain : plugins.get("encryption", encryption).wrap(plain, unlimited, system);
   try {
     const { info, clients, channels } = (await store.recover())!;
-    for (const { name, subscriptions, stream } of state.channels) {
+    for (const { name, subscriptions, stream, timeMarks = [] } of state.channels) {
       const channel = channels.get(name);
       if (channel === undefined) continue;
       const { subscriptions: records } = channel.store;
@@ -104,18 +104,18 @@ async function keepRecords(
       }
       await records.flush();
       const { notes } = channel.store;
-      const wanted = stream?.records() ?? new Map<string, string>();
-      if (notes === undefined && wanted.size > 0) throw new StartFailed(`the ${kind} store cannot hold streams`);
+      const wanted = new Map([...stream?.records() ?? [], ...timeMarks]);
+      if (notes === undefined && stream !== undefined) throw new StartFailed(`the ${kind} store cannot hold streams`);
       // An earlier standalone run may have left records, which the cluster has not kept up to date.
       for (const key of [...channel.notes?.keys() ?? []]) if (!wanted.has(key)) notes?.delete(key);
-      for (const [key, text] of wanted) notes!.set(key, text);
+      for (const [key, text] of wanted) notes?.set(key, text);
       await notes?.flush();
       channel.store.messages.summary?.remove();
     }
     for (const { id } of clients) await store.deleteClient(id);
     for (const client of state.clients) await store.addClient(client);
     await store.settle?.();
-    await store.init({ ...info!, mode: "alone" });
+    await store.init({ ...info!, mode: "alone", time: state.time ?? "" });
   } finally {
     await store.close();
   }

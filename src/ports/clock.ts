@@ -1,4 +1,5 @@
 /** The server's source of time. All waiting goes through it, so that a simulation can control time. */
+import type { Ages, TimeMark, TimeRecord } from "../protocol/elapsed_time.ts";
 import type { Millis, Nanos } from "../protocol/units.ts";
 
 /** Cancels a pending wake-up. Calling it late or twice has no effect. */
@@ -22,14 +23,19 @@ export interface Clock {
 export interface ClusterClock extends Clock {
   /** The earliest that the wall time can be. A point in time that a client has named is compared with this. */
   earliest(): Nanos;
-  /** Returns the time that has certainly passed since `timestamp`. A lifetime is compared with this. */
-  ageOf(timestamp: Nanos): Nanos;
-  /** Returns the latest timestamp that has at least this age. */
-  cutoff(age: Nanos): Nanos;
-  /** Where the latest forward step of the time ends; 0 if there is none. */
-  readonly stepsEnd: Nanos;
-  /** The steps as a backup records them, for `ClockSteps.ofBackup`; empty if there are none. */
-  readonly stepsSoFar: string;
+  /** Returns the ages of a channel's messages at this moment. Every lifetime is compared with these. */
+  agesIn(channel: { readonly timeMarks: readonly TimeMark[] }): Ages;
+  /** The elapsed time at this moment. */
+  readonly reading: TimeRecord;
+  readonly report: TimeReport;
+}
+
+/** What a node knows of the time beyond the replicated record, and tells the other members. */
+export interface TimeReport {
+  /** The latest wall time that holds no unrecorded step, relative to the monotonic clock as {@link TimeBounds} are. */
+  readonly trusted: Nanos | undefined;
+  /** The `ClockSteps` that the node has listed, if the record lacks some. */
+  readonly steps: string;
 }
 
 /** What the wall time was when the monotonic clock showed 0. The two are equal if it is certain. */

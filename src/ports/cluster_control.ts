@@ -3,7 +3,7 @@ import type { Operation } from "../protocol/operations/operations.ts";
 import type { Outcome } from "../protocol/operations/outcomes.ts";
 import type { RequestKey } from "../protocol/operations/request_keys.ts";
 import type { Awaitable, Millis, Sequence } from "../protocol/units.ts";
-import type { TimeBounds } from "./clock.ts";
+import type { TimeBounds, TimeReport } from "./clock.ts";
 import type { MessageVisitor } from "./store.ts";
 
 export interface ClusterControl {
@@ -12,6 +12,9 @@ export interface ClusterControl {
 
   /** The time that the voters' clocks agree on; `undefined` until a quorum has been heard. */
   readonly agreedTime: TimeBounds | undefined;
+
+  /** The other members' latest reports. Only those that have run longer than this node have a trusted time. */
+  readonly timeReports: readonly TimeReport[];
 
   /**
    * The lowest operations version among the members. A member that has announced none since this process started counts

@@ -60,6 +60,22 @@ export interface ClusterJournal extends BaseJournal, ClusterControl {}
 /** A journal of either kind. It has all members of {@link ClusterControl} or none; see {@link isClusterJournal}. */
 export interface Journal extends BaseJournal, Partial<ClusterControl> {}
 
+export type Commit = BaseJournal["commit"];
+
+/** Returns a view of the journal whose commits go through `commit`. Every other member is the journal's own. */
+export function withCommit(journal: Journal, commit: Commit): Journal {
+  const view = { commit };
+  for (let owner = journal; owner !== Object.prototype; owner = Object.getPrototypeOf(owner)) {
+    for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+      if (name in view) continue;
+      const get = () => Reflect.get(journal, name);
+      const call = (...args: unknown[]) => Reflect.apply(get(), journal, args);
+      Object.defineProperty(view, name, { configurable: true, get: typeof value === "function" ? () => call : get });
+    }
+  }
+  return view as Journal;
+}
+
 /** Narrows a journal, or a part of one that includes `describe`. */
 export function isClusterJournal<T extends Pick<Journal, "describe">>(journal: T): journal is T & Required<T> {
   return journal.describe !== undefined;

@@ -27,6 +27,8 @@ export interface InheritedChannel {
   readonly lastTimestamp: Nanos;
   readonly subscriptions: readonly { readonly state: SubscriptionState; readonly pending: readonly Sequence[] }[];
   readonly highestSubscriptionId: number;
+  /** The marks of this server's elapsed time, as a standalone server's metadata records. */
+  readonly timeMarks?: ReadonlyMap<string, string>;
   /** Set if the channel is a stream of this server. The Go server has no such state. */
   readonly stream?: {
     readonly config: StreamConfig;
@@ -43,6 +45,8 @@ export interface InheritedChannel {
 export interface InheritedState {
   readonly clients: readonly ClientInfo[];
   readonly channels: readonly InheritedChannel[];
+  /** This server's encoded `TimeRecord`, if it has one. */
+  readonly time?: string;
 }
 
 /** Consecutive messages of one channel in stored form (MsgProto), concatenated. */

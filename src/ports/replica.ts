@@ -1,4 +1,5 @@
 /** The state machine that a journal drives, and what a cluster needs to repair and transfer its state. */
+import type { TimeReport } from "./clock.ts";
 import type { DeliveryFact, Operation } from "../protocol/operations/operations.ts";
 import type { Outcome } from "../protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../protocol/units.ts";
@@ -41,6 +42,7 @@ export interface Replica extends StandaloneReplica {
   readonly messageCount: number;
   /** An operations version that, by the replicated state, every member once had; 0 if the state shows none. */
   readonly provenVersion?: number;
+  readonly timeReport?: TimeReport;
   /** The store's reserve. A cluster's node spends it on its log too, and takes no publishes as leader until it is restored. */
   readonly reserve?: SpaceReserve | undefined;
   /** This server's health problems, which the other nodes report too. */

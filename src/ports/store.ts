@@ -5,7 +5,7 @@
  * starts no timers: the server calls `maintain`. The store serialises calls itself, so the caller may keep appending
  * while a flush is in flight.
  */
-import type { Awaitable, Millis, Nanos, Sequence } from "../protocol/units.ts";
+import { type Awaitable, isLater, type Millis, type Nanos, type Sequence } from "../protocol/units.ts";
 import type { Demand, Room } from "../protocol/disk_budget.ts";
 import type { ChannelLimits } from "../protocol/limits.ts";
 import type { ClientInfo, ServerInfo, SubscriptionState } from "../protocol/messages/stored_records.ts";
@@ -108,11 +108,11 @@ export interface MessageLog {
    */
   read(from: Sequence, to: Sequence, maxBytes: number, visit: MessageVisitor): Awaitable<Sequence>;
 
-  /**
-   * Returns the lowest sequence whose timestamp is not below `timestamp`. If that message's timestamp is after `now`, a
-   * clock was ahead, and the result is the sequence after the last message older than `timestamp`.
-   */
-  sequenceAt(timestamp: Nanos, now?: Nanos): Awaitable<Sequence>;
+  /** Returns the lowest sequence whose timestamp is not below `timestamp`, or `last + 1`. Timestamps need not ascend. */
+  sequenceAt(timestamp: Nanos): Awaitable<Sequence>;
+
+  /** As {@link sequenceAt}, among the sequences from `from` on. Without it, messages expire late after a clock step. */
+  searchFrom?(from: Sequence, timestamp: Nanos): Awaitable<Sequence>;
 
   /** Replaces the limits, effective from the next append. */
   setLimits(limits: ChannelLimits): void;
@@ -173,6 +173,13 @@ export interface MessageLog {
 
   /** Absent if the store keeps no summaries. */
   readonly summary?: MessageSummary;
+}
+
+/** As {@link MessageLog.searchFrom}. For a log without that method the result may be too low. */
+export function searchFrom(messages: MessageLog, from: Sequence, timestamp: Nanos): Awaitable<Sequence> {
+  if (messages.searchFrom !== undefined) return messages.searchFrom(from, timestamp);
+  const found = messages.sequenceAt(timestamp);
+  return isLater(found) ? found.then((sequence) => Math.max(from, sequence)) : Math.max(from, found);
 }
 
 /**
@@ -282,6 +289,12 @@ export interface Store {
   /** Absent if the store has none. */
   readonly reserve?: SpaceReserve | undefined;
 
+  /**
+   * Whether every channel's metadata records last as long as its messages. Otherwise a standalone server cannot record the
+   * elapsed time, and lists the clock's steps instead.
+   */
+  readonly keepsMetadata?: boolean | undefined;
+
   /** `MEMORY`, `FILE`, `SQL`; a wrapper may prefix it (`RAFT_FILE`). */
   readonly name: string;
 
@@ -308,8 +321,8 @@ export interface Store {
    */
   recover(): Awaitable<RecoveredState | undefined>;
 
-  /** Writes, or replaces, the server's identity; durable when it returns. */
-  init(info: ServerInfo): Awaitable<void>;
+  /** Writes, or replaces, the server's identity; durable when it returns. A write that `mayWait` spends no reserve. */
+  init(info: ServerInfo, mayWait?: boolean): Awaitable<void>;
 
   /** The resolved limits of a channel name, from the limits the store was opened with. */
   limitsOf(channel: string): ChannelLimits;

@@ -1,6 +1,6 @@
 /** The base class of a message log that changes the stored form of another log's messages. */
 import type { Awaitable, Nanos, Sequence } from "../protocol/units.ts";
-import type { ChannelLimits, CompactionRequest, MessageLog } from "./store.ts";
+import { type ChannelLimits, type CompactionRequest, type MessageLog, searchFrom } from "./store.ts";
 
 export abstract class WrappedLog {
   constructor(protected readonly inner: MessageLog) {}
@@ -43,8 +43,11 @@ export abstract class WrappedLog {
   erase(sequence: Sequence): Awaitable<void> {
     return this.inner.erase(sequence);
   }
-  sequenceAt(timestamp: Nanos, now?: Nanos): Awaitable<Sequence> {
-    return this.inner.sequenceAt(timestamp, now);
+  sequenceAt(timestamp: Nanos): Awaitable<Sequence> {
+    return this.inner.sequenceAt(timestamp);
+  }
+  searchFrom(from: Sequence, timestamp: Nanos): Awaitable<Sequence> {
+    return searchFrom(this.inner, from, timestamp);
   }
   evictBefore(sequence: Sequence, durably?: boolean): void {
     this.inner.evictBefore(sequence, durably);

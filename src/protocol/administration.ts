@@ -161,7 +161,10 @@ export interface CopiedChannel {
   readonly stream?: { readonly name: string };
   /** A stream's `StreamState`. Release 1.4.0 and earlier ones omit it. */
   readonly state?: { readonly indexed: boolean; readonly messages: number; readonly lastTime?: string };
-  /** The forward steps of the server's time, if there are any and the channel is a stream or has a `max_age`. */
+  /** The server's `TimeRecord` and the channel's marks, if a clock was wrong and the channel is a stream or has a `max_age`. */
+  readonly time?: string;
+  readonly time_marks?: string;
+  /** The steps of the record, which is all that release 1.6.0 writes and reads. */
   readonly clock_steps?: string;
 }
 

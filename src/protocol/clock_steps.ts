@@ -1,6 +1,6 @@
 /**
- * The intervals that a server's time has skipped. They do not count toward the age of anything that was stamped earlier,
- * so a clock that is set forward, rightly or wrongly, makes nothing expire early. The server's record stores them.
+ * The intervals that a server's time has skipped before it had a record of the elapsed time, as release 1.6.0 lists them
+ * on each node. They do not count toward the age of anything that was stamped earlier.
  */
 import type { Nanos } from "./units.ts";
 
@@ -11,7 +11,6 @@ import type { Nanos } from "./units.ts";
 export const EARLIEST_NOW: Nanos = 1_735_689_600_000_000_000n;
 /** Beyond this many steps the oldest is dropped. */
 const STEPS_MAX = 64;
-const TIMESTAMP_MAX: Nanos = 2n ** 63n - 1n;
 
 interface Step {
   readonly from: Nanos;
@@ -36,16 +35,26 @@ export class ClockSteps {
     this.unsetSince = undefined;
   }
 
-  /** Returns a backup's steps, none of which `now` shortens. An open one ends at `now`, unless that is unset too. */
-  static ofBackup(text: string, now: Nanos): ClockSteps {
-    const steps = new ClockSteps(text, TIMESTAMP_MAX, false);
-    if (steps.unsetSince !== undefined && now >= EARLIEST_NOW) steps.skip(steps.unsetSince, now);
-    return steps;
-  }
-
   /** Where the latest step ends; 0 if there is none. Later timestamps age with the time. */
   get end(): Nanos {
     return this.#steps.at(-1)?.to ?? 0n;
+  }
+
+  get all(): readonly Readonly<Step>[] {
+    return this.#steps;
+  }
+
+  /** The sum of the steps. */
+  get skipped(): Nanos {
+    return this.#steps.reduce((sum, { from, to }) => sum + to - from, 0n);
+  }
+
+  /** Returns the steps without the open step of an unset clock. */
+  closed(): ClockSteps {
+    if (this.unsetSince === undefined) return this;
+    const copy = new ClockSteps("", 0n);
+    for (const { from, to } of this.#steps) copy.skip(from, to);
+    return copy;
   }
 
   /** The time has moved forward from `from` to `to`. */
@@ -64,17 +73,11 @@ export class ClockSteps {
     }
   }
 
-  /** Returns how much time has passed between `timestamp` and `now`, without the steps; at least 0. */
-  ageOf(timestamp: Nanos, now: Nanos): Nanos {
-    let age = now - timestamp;
-    for (const { from, to } of this.#steps) if (to > timestamp) age -= to - (from > timestamp ? from : timestamp);
-    return age > 0n ? age : 0n;
-  }
-
   /** Returns the timestamp that has the same age on a server without these steps. The order of timestamps is kept. */
   movedPast(timestamp: Nanos): Nanos {
-    const { end } = this;
-    return timestamp >= end ? timestamp : end - this.ageOf(timestamp, end);
+    return this.#steps.reduce((time, { from, to }) => {
+      return to <= timestamp ? time : time + to - (from > timestamp ? from : timestamp);
+    }, timestamp);
   }
 
   /** Returns the latest timestamp that has at least this age. */
@@ -82,22 +85,8 @@ export class ClockSteps {
     return this.#steps.reduceRight((cutoff, { from, to }) => cutoff < to ? cutoff - (to - from) : cutoff, now - age);
   }
 
-  /** `openFrom` is where the step of a clock that is still unset begins. */
-  toString(openFrom: Nanos | undefined = this.unsetSince): string {
-    const open = this.unsetSince === undefined ? [] : [`${openFrom}-`];
+  toString(): string {
+    const open = this.unsetSince === undefined ? [] : [`${this.unsetSince}-`];
     return [...this.#steps.map(({ from, to }) => `${from}-${to}`), ...open].join(",");
   }
-}
-
-/** Returns the latest timestamp that has expired under a limit on the age. */
-export type ExpiredUpTo = (maxAge: Nanos) => Nanos;
-
-/** Nothing has expired. */
-export const NONE_EXPIRED: ExpiredUpTo = () => -1n;
-
-/** Tells a store what to evict as it opens. On a cluster's node only the log decides that, not the node's own clock. */
-export function expiredAtStart(record: { mode: string; clockSteps?: string } | undefined, now: Nanos): ExpiredUpTo {
-  if (record?.mode === "clustered") return NONE_EXPIRED;
-  const steps = new ClockSteps(record?.clockSteps ?? "", now);
-  return (maxAge) => steps.cutoff(maxAge, now);
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../tests/support/seeded_random.ts";
-import { ClockSteps, EARLIEST_NOW, expiredAtStart } from "./clock_steps.ts";
+import { ClockSteps, EARLIEST_NOW } from "./clock_steps.ts";
 
 Deno.test("no age exceeds the time that has passed, however the clock steps, and the cutoff agrees with the ages", () => {
   for (let seed = 1; seed <= 100; seed++) {
@@ -17,7 +17,7 @@ Deno.test("no age exceeds the time that has passed, however the clock steps, and
       if (event === "restart") steps = new ClockSteps(steps.toString(), now);
       stamps.push({ time: now, elapsed });
       for (const stamp of stamps) {
-        const age = steps.ageOf(stamp.time, now);
+        const age = now - steps.movedPast(stamp.time);
         assert.ok(age <= elapsed - stamp.elapsed, `seed ${seed}`);
         assert.equal(stamp.time <= steps.cutoff(by, now), age >= by, `seed ${seed}`);
       }
@@ -27,15 +27,8 @@ Deno.test("no age exceeds the time that has passed, however the clock steps, and
 
 Deno.test("a step that is undone leaves no trace, also if that happens between two processes", () => {
   const steps = new ClockSteps("100-5000", 5_010n);
-  assert.equal(steps.ageOf(90n, 5_010n), 20n);
+  assert.equal(steps.movedPast(90n), 4_990n);
   steps.rewind(4_900n);
   assert.equal(steps.toString(), "");
-  assert.equal(new ClockSteps("100-5000", 110n).ageOf(90n, 150n), 50n);
-});
-
-Deno.test("a store evicts by the recorded steps as it opens, and nothing on a cluster's node", () => {
-  const now = EARLIEST_NOW + 50n;
-  assert.equal(expiredAtStart({ mode: "" }, now)(10n), now - 10n);
-  assert.equal(expiredAtStart({ mode: "", clockSteps: "700-" }, now)(10n), 690n);
-  assert.ok(expiredAtStart({ mode: "clustered" }, now)(10n) < 0n);
+  assert.equal(new ClockSteps("100-5000", 110n).movedPast(90n), 100n);
 });

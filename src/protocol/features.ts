@@ -5,7 +5,7 @@
  */
 
 /** Grows when an operation, or the way one is applied, is added. A released version never changes. */
-export const OPERATIONS_VERSION = 5;
+export const OPERATIONS_VERSION = 6;
 
 export const Feature = {
   // Release 1.3.0.
@@ -79,6 +79,12 @@ export const Feature = {
   exactIds: 5,
   /** A correction can move a stream's newest timestamp forward. */
   timeSkips: 5,
+
+  // Release 1.7.0.
+  /** The elapsed time and each channel's marks are replicated state. */
+  elapsedTime: 6,
+  /** A schedule can fire before the due time that a clock that was ahead has given it. */
+  earlyFirings: 6,
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];

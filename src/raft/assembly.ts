@@ -190,7 +190,10 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
       divergence.heard(other);
       if (!roster.has(other.nodeId, other.incarnation)) return;
       clocks.heard(other.nodeId, other.wall);
-      if (askedAt !== undefined) time.heard(other, askedAt);
+      if (askedAt !== undefined) {
+        time.reported(other, askedAt);
+        time.heard(other, askedAt);
+      }
       alarms.heard(other);
     },
     time,

@@ -20,7 +20,7 @@ import type { RaftDirectory } from "./disk/mod.ts";
 import type { Presence } from "./members/mod.ts";
 import { HEARTBEATS_PER_TIMEOUT, type Proposals } from "./node/mod.ts";
 import { repairStore } from "./start/mod.ts";
-import { Notices, unresponsivePeers } from "./watch/mod.ts";
+import { announcedReport, Notices, unresponsivePeers } from "./watch/mod.ts";
 import { Announcements } from "./announcements.ts";
 import { assemble, type Assembly, firstMembership } from "./assembly.ts";
 import { Leadership } from "./leadership.ts";
@@ -254,6 +254,10 @@ export class Cluster {
     return this.#running?.time.bounds;
   }
 
+  get timeReports(): ClusterJournal["timeReports"] {
+    return this.#running?.time.reports ?? [];
+  }
+
   /** Steps down, syncs the log and releases all resources. Idempotent. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
@@ -382,6 +386,7 @@ export class Cluster {
       bootstrapping: this.#startup.isDeciding && this.#options.bootstrap,
       age,
       wall: Number(this.#ports.clock.wall() / 1_000_000n),
+      time: announcedReport(this.#replica?.timeReport, this.#ports.clock.now()),
       isMember: this.#roster.hasThisNode,
       messages: () => this.#replica?.messageCount ?? 0,
       statusPage: this.#options.statusPage,

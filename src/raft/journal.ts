@@ -204,6 +204,10 @@ export class RaftJournal implements ClusterJournal {
     return this.#cluster.agreedTime;
   }
 
+  get timeReports(): ClusterJournal["timeReports"] {
+    return this.#cluster.timeReports;
+  }
+
   handOver(target?: string): Promise<void> {
     this.#reports.flush();
     return this.#cluster.leadership.handOver(target);

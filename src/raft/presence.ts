@@ -16,6 +16,7 @@ export interface ProcessState {
   readonly age: number;
   /** Unix milliseconds. */
   readonly wall: number;
+  readonly time: Pick<Presence, "trustedTime" | "clockSteps">;
   readonly isMember: boolean;
   /** How many messages the store holds. */
   readonly messages: () => number;
@@ -29,7 +30,7 @@ export function presenceOf(
   directory: RaftDirectory,
   running: Assembly | undefined,
   membership: Membership,
-  { boot, bootstrapping, age, wall, isMember, messages, statusPage, link }: ProcessState,
+  { boot, bootstrapping, age, wall, time, isMember, messages, statusPage, link }: ProcessState,
 ): Presence {
   const { member, vote, wal, predecessor } = directory;
   const raft = running?.node.raft;
@@ -49,6 +50,7 @@ export function presenceOf(
     age,
     wall,
     time: running?.time.announced ?? 0,
+    ...time,
     lastIndex: wal.lastIndex,
     lastTerm: wal.lastTerm,
     distrusted: raft?.mayLackEntries ?? member.isLogDistrusted,
@@ -69,7 +71,7 @@ export function presenceOf(
  */
 export function rejoiningPresence({ nodeId, incarnation }: MemberRecord, boot: string, age: Millis): Presence {
   return {
-    ...{ nodeId, incarnation, boot, age, wall: 0, time: 0 },
+    ...{ nodeId, incarnation, boot, age, wall: 0, time: 0, trustedTime: 0, clockSteps: "" },
     ...{ identity: "", leader: "", founders: "", members: "", voters: "", term: 0, lastIndex: 0, lastTerm: 0 },
     ...{ bootstrapping: false, waiting: true, distrusted: true, ...NO_MARKS, toStop: "" },
     ...{

@@ -10,16 +10,7 @@ import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { Machine } from "../streaming/mod.ts";
 import { ClusterLimits, type Failover } from "./failover/mod.ts";
-import {
-  Arrivals,
-  Expiry,
-  type Losses,
-  MessageReader,
-  Outbound,
-  type Recorder,
-  Replica,
-  type Timers,
-} from "./replica/mod.ts";
+import { Expiry, type Losses, MessageReader, Outbound, type Recorder, Replica, type Timers } from "./replica/mod.ts";
 import { DeadLetters, Deliverer, EffectPerformer, Router, Sessions, Subscriptions } from "./stan/mod.ts";
 import { EarlyRequests, Publisher } from "./publish/mod.ts";
 import { adminAccounts, AdminEndpoint } from "./admin_endpoint.ts";
@@ -89,8 +80,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const keptBytes = settings.buffers?.keptPublishes;
   const failover = clustered ? required(deps.failover, "the code for a leader change") : undefined;
   const buffers = failover && new failover.Failover({ bus, clock, handlers, machine, keptBytes });
-  const arrivals = new Arrivals();
-  const expiry = new Expiry({ ...common, arrivals });
+  const expiry = new Expiry(common);
   const commands = {
     ...common,
     nuid,
@@ -162,7 +152,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     leaves: deps.leaves,
     processWarnings: deps.processWarnings,
   });
-  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, arrivals };
+  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
   const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published, recent: buffers?.recent });
   return {

@@ -1,20 +1,19 @@
 /** Runs a durable preparation step before a server stores its first message. */
-import { type Journal, NotCommitted } from "../ports/journal.ts";
+import { type Commit, NotCommitted } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Operation } from "../protocol/operations/operations.ts";
 import { type Awaitable, isLater } from "../protocol/units.ts";
 import { isIndexed, type State } from "../streaming/mod.ts";
 
 /**
- * Calls `prepare` before the first commit with an operation that `needsIt`, by default one with messages. While it fails, e.g.
+ * Returns a commit that calls `prepare` before the first commit with an operation that `needsIt`, by default one with messages. While it fails, e.g.
  * on a full disk, such commits are refused.
  */
 export function beforeFirstPublish(
-  journal: Journal,
+  commit: Commit,
   prepare: () => Awaitable<void>,
   needsIt: (operation: Operation) => boolean = ({ kind }) => kind === "publish",
-): void {
-  const commit = journal.commit.bind(journal);
+): Commit {
   /** Commits that arrive meanwhile wait for it too. */
   let preparing: Promise<void> | undefined;
   let isPrepared = false;
@@ -22,7 +21,7 @@ export function beforeFirstPublish(
     isPrepared = true;
     return commit(operations);
   };
-  journal.commit = (operations) => {
+  return (operations) => {
     if (isPrepared || (preparing === undefined && !operations.some(needsIt))) return commit(operations);
     try {
       const prepared = preparing ?? prepare();

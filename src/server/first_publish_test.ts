@@ -13,8 +13,8 @@ function scene(prepare: (order: string[]) => Promise<void> | void) {
       return [];
     },
   } as unknown as Journal;
-  beforeFirstPublish(journal, () => prepare(order));
-  const commit = async (kind: string) => await journal.commit([{ kind } as unknown as Operation]);
+  const prepared = beforeFirstPublish(journal.commit, () => prepare(order));
+  const commit = async (kind: string) => await prepared([{ kind } as unknown as Operation]);
   return { order, commit };
 }
 

@@ -72,6 +72,7 @@ export class LeaderRole implements ReplicaListener {
     const isOver = () => outbound.leaderEpoch !== leaderEpoch;
     this.#deps.clusterLimits?.propose();
     if (ahead.length > 0) await repropose(ahead, this.#deps, isOver);
+    if (!clustered) await expiry.catchUp();
     if (isOver()) return;
     const times = pendingTimes(machine.state, this.#deps.recorder.channels, clock);
     const timeOf = isLater(times) ? await times : times;

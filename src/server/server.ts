@@ -1,12 +1,14 @@
 /**
  * One streaming server. It recovers its store, assembles and starts its components, and stops them in reverse order.
  */
-import type { Journal } from "../ports/journal.ts";
+import { type Commit, type Journal, withCommit } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Histogram } from "../protocol/monitoring/histogram.ts";
+import { decodeTimeRecord, encodeTimeRecord, isSameClock } from "../protocol/elapsed_time.ts";
+import { allSupport, Feature } from "../protocol/features.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/messages/stored_records.ts";
-import type { Awaitable, Millis, Nanos } from "../protocol/units.ts";
+import { type Awaitable, type Millis, type Nanos, nanosFromMillis } from "../protocol/units.ts";
 import { type Leader, Machine } from "../streaming/mod.ts";
 import { assemble, type Assembled } from "./assembly.ts";
 import type { MetaReply, MetaRequest } from "../protocol/meta_requests.ts";
@@ -17,7 +19,8 @@ import {
   type MessageReader,
   Recorder,
   type Removals,
-  timePublishes,
+  TimedPublishes,
+  TimeRecorder,
   Timers,
 } from "./replica/mod.ts";
 import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
@@ -52,7 +55,9 @@ export class StreamingServer {
   readonly #losses: Losses;
   readonly #time: ClusterTime;
   #info: ServerInfo;
-  #recordedSteps: string;
+  readonly #timeRecorder: TimeRecorder;
+  /** What the store has of the time. */
+  #storedTime: Pick<ServerInfo, "clockSteps" | "time">;
   #stopped: Promise<void> | undefined;
 
   /**
@@ -68,20 +73,23 @@ export class StreamingServer {
     found: StoreRecovery & { serverId: string; startTime: Nanos; nuid: Nuid },
   ) {
     const { store, bus, log, settings } = deps;
-    const { journal } = found;
     const clock = this.#time = new ClusterTime({
       clock: deps.clock,
       log,
-      cluster: settings.clustered ? journal : undefined,
-      record: found.info.clockSteps ?? "",
+      cluster: settings.clustered ? found.journal : undefined,
+      recorded: () => this.machine.state.time,
+      isLeading: () => this.machine.leading,
+      mayRecord: () =>
+        settings.clustered ? allSupport(this.journal, Feature.elapsedTime) : store.keepsMetadata === true,
+      author: `${found.serverId}-${nanosFromMillis(deps.clock.now())}`,
+      steps: found.info.clockSteps ?? "",
       newest: newestTimestamp(found.recovered),
     });
     this.#deps = deps;
     this.serverId = found.serverId;
     this.startTime = found.startTime;
     this.#info = found.info;
-    this.#recordedSteps = found.info.clockSteps ?? "";
-    this.journal = journal;
+    this.#storedTime = found.info;
     this.#housekeeping = new Timers(clock);
     const { clustered } = settings;
     this.recorder = new Recorder(store, { clock, log, clustered, fence: deps.fence, onFatal: deps.onFatal });
@@ -92,7 +100,9 @@ export class StreamingServer {
     };
     this.machine = new Machine(machineSettings, initialState(found.recovered, this.recorder, settings, log));
     const { machine, recorder } = this;
-    timePublishes(journal, machine, clock);
+    if (!clustered) machine.state.time = decodeTimeRecord(found.info.time ?? "");
+    const journal = this.journal = withCommit(found.journal, this.#commitTo(found.journal));
+    this.#timeRecorder = new TimeRecorder(journal, machine, clock);
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);
     const assembled = this.#parts = assemble({ ...deps, clock }, {
@@ -117,20 +127,12 @@ export class StreamingServer {
   /** Joins the cluster, if any, and starts to serve. Resolves when this server follows or leads. */
   async start(): Promise<void> {
     this.#deps.store.reserve?.restore();
-    await this.#recordTime();
+    await this.#storeTime();
     this.#maintainLater();
     this.#checkHealth();
     this.#parts.buffers?.listen(this.#info);
     if (this.#deps.settings.clustered) this.#parts.jetstream?.listen();
     const { clustered } = this.#deps.settings;
-    if (!clustered && this.#info.nodeId !== "" && this.#info.mode !== "apart") {
-      beforeFirstPublish(this.journal, () => this.#updateInfo({ mode: "apart" }));
-    }
-    if (!clustered && this.#info.nodeId !== "") {
-      // Without a node id the store is refused by every clustered start.
-      const leave = () => this.#updateInfo({ mode: "apart", nodeId: "" });
-      beforeFirstPublish(this.journal, leave, (operation) => isBeyondCluster(this.machine.state, operation));
-    }
     await this.journal.start(this.#parts.replica);
     // The messages that were stored in standalone mode now belong to the cluster.
     if (clustered && this.#info.mode === "apart") await this.#updateInfo({ mode: "clustered" });
@@ -212,6 +214,9 @@ export class StreamingServer {
       this.deliverer.batchEnded();
       await this.#parts.jetstream.flushAcks();
     }
+    // A cluster's record is committed before the leadership is handed over, or else not needed.
+    const recorded = this.#timeRecorder.maintain(true);
+    if (!this.#deps.settings.clustered) await recorded;
     await this.journal.stop();
     this.#parts.buffers?.stop();
     this.#parts.jetstream?.stop();
@@ -219,9 +224,20 @@ export class StreamingServer {
     this.#housekeeping.clear();
     this.#parts.refusals.close();
     this.reader.close();
-    await this.#recordTime();
+    await this.#storeTime();
     await this.recorder.policy.close();
     await this.#deps.store.close();
+  }
+
+  /** Composes the steps that precede the journal's own commit. */
+  #commitTo(journal: Journal): Commit {
+    const { state } = this.machine;
+    let { commit } = new TimedPublishes((operations) => journal.commit(operations), journal, state, this.#time);
+    if (this.#deps.settings.clustered || this.#info.nodeId === "") return commit;
+    if (this.#info.mode !== "apart") commit = beforeFirstPublish(commit, () => this.#updateInfo({ mode: "apart" }));
+    // Without a node id the store is refused by every clustered start.
+    const leave = () => this.#updateInfo({ mode: "apart", nodeId: "" });
+    return beforeFirstPublish(commit, leave, (operation) => isBeyondCluster(state, operation));
   }
 
   /** Records the cluster's identity in the store too, because the Raft log may get lost. */
@@ -229,21 +245,26 @@ export class StreamingServer {
     if (this.#info.clusterIdentity !== identity) return this.#updateInfo({ clusterIdentity: identity });
   }
 
-  /** Stores the steps of the time if they have changed. With a full disk the next call tries again. */
-  async #recordTime(): Promise<void> {
-    const { record } = this.#time;
-    if (record === this.#recordedSteps) return;
+  /** Stores what no Raft log holds of the time, if it has changed. With a full disk the next call tries again. */
+  async #storeTime(): Promise<void> {
+    const [record, stored] = [this.machine.state.time, this.#storedTime];
+    const time = this.#deps.settings.clustered || record === undefined ? stored.time ?? "" : encodeTimeRecord(record);
+    const clockSteps = this.#time.ownSteps;
+    if (time === (stored.time ?? "") && clockSteps === (stored.clockSteps ?? "")) return;
+    const before = decodeTimeRecord(stored.time ?? "");
+    // Only a step that is not stored can end a lifetime early.
+    const mayWait = before !== undefined && record !== undefined && isSameClock(before, record);
     try {
-      await this.#updateInfo({ clockSteps: record });
-      this.#recordedSteps = record;
+      await this.#updateInfo({ clockSteps, time }, mayWait);
+      this.#storedTime = { clockSteps, time };
     } catch (error) {
       if (!(error instanceof StoreFailed) || error.code !== "full") throw error;
     }
   }
 
-  #updateInfo(changes: Partial<ServerInfo>): Awaitable<void> {
+  #updateInfo(changes: Partial<ServerInfo>, mayWait = false): Awaitable<void> {
     this.#info = { ...this.#info, ...changes };
-    return this.#deps.store.init(this.#info);
+    return this.#deps.store.init(this.#info, mayWait);
   }
 
   /** Processes this turn's input: publishes first, so that deliveries see them. */
@@ -265,7 +286,9 @@ export class StreamingServer {
     this.#housekeeping.set("store/maintain", clock.now() + MAINTENANCE_INTERVAL, async () => {
       try {
         await store.maintain(clock.now());
-        await this.#recordTime();
+        const recorded = this.#timeRecorder.maintain().catch((error) => this.#deps.onFatal(messageOf(error)));
+        if (!this.#deps.settings.clustered) await recorded;
+        await this.#storeTime();
         store.reserve?.restore();
         this.reader.maintain(clock.now());
         this.#parts.replica.maintain();

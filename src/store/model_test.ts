@@ -82,8 +82,6 @@ class Model {
     if (this.last === 0) return 0;
     if (this.messages.length === 0) return this.last + 1;
     if (time <= this.messages[0]!.time) return this.first;
-    if (time === this.lastTime) return this.last;
-    if (time > this.lastTime) return this.last + 1;
     return this.messages.find((message) => message.time >= time)?.sequence ?? this.last + 1;
   }
 }

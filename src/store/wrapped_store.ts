@@ -30,8 +30,12 @@ export abstract class WrappedStore implements Store {
     return this.inner.tryLock();
   }
 
-  init(info: ServerInfo): Awaitable<void> {
-    return this.inner.init(info);
+  get keepsMetadata(): boolean | undefined {
+    return this.inner.keepsMetadata;
+  }
+
+  init(info: ServerInfo, mayWait?: boolean): Awaitable<void> {
+    return this.inner.init(info, mayWait);
   }
 
   limitsOf(channel: string): ChannelLimits {

@@ -10,11 +10,13 @@ import {
   expire,
   identifyOrigin,
   markRestore,
+  markTime,
   publish,
   purge,
   restartSource,
   setLimits,
   setStream,
+  setTime,
 } from "./streams/mod.ts";
 import { type Context, correctTime } from "./core/mod.ts";
 import { acknowledgeOriginal, connect, disconnect, subscribe, unsubscribe } from "./stan/mod.ts";
@@ -80,6 +82,10 @@ export function applyOperation(context: Context, operation: Operation, index: nu
       return applyLoad(context, operation, index, now);
     case "correct time":
       return correctTime(context, operation);
+    case "set time":
+      return setTime(context, operation);
+    case "mark time":
+      return markTime(context, operation);
   }
 }
 

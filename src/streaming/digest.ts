@@ -44,6 +44,8 @@ const KINDS = {
   "restart source": 45,
   "mark restore": 46,
   "identify origin": 47,
+  "set time": 48,
+  "mark time": 49,
 } as const satisfies Record<Operation["kind"], number>;
 
 /**
@@ -91,6 +93,9 @@ function mixChannel(hash: number, channel: Channel): number {
   hash = mixLong(hash, channel.last);
   hash = mixLong(hash, Number(channel.lastTimestamp));
   hash = mixLong(hash, channel.expiredBefore);
+  // Only nodes that cover marks have any, so the scheme is unchanged.
+  const mark = channel.timeMarks.at(-1);
+  if (mark !== undefined) hash = mixLong(mixLong(hash, mark.first), Number(mark.offset));
   hash = mix(hash, channel.lastSubscriptionId);
   return mix(hash, channel.subscriptions.size);
 }

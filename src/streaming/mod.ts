@@ -131,3 +131,4 @@ export {
   type StateSnapshot,
 } from "./snapshot/mod.ts";
 export { counterBefore, isLeftByRestore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";
+export { needsMark, timeMarkRecords } from "./streams/mod.ts";

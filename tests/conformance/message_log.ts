@@ -1,5 +1,6 @@
 /** The conformance suite of the MessageLog port. */
 import assert from "node:assert/strict";
+import { searchFrom } from "../../src/ports/store.ts";
 import { MsgProto } from "../../src/protocol/messages/client_messages.ts";
 import { NO_LIMITS, type Scenario } from "./store_scenario.ts";
 import {
@@ -145,14 +146,14 @@ function times(scenario: Scenario): void {
   });
 
   scenario(
-    "messages of one instant: the time of all is that of the first, the newest time that of the newest",
+    "a lookup by time finds the first of the messages of one instant",
     async (_place, store) => {
       const { messages } = await store.createChannel("foo");
       for (let i = 1; i <= 3; i++) put(messages, "foo", i, "x", START);
       assert.equal(await messages.sequenceAt(START), 1);
       for (let i = 4; i <= 6; i++) put(messages, "foo", i, "x", START + 5n);
       assert.equal(await messages.sequenceAt(START + 1n), 4);
-      assert.equal(await messages.sequenceAt(START + 5n), 6);
+      assert.equal(await messages.sequenceAt(START + 5n), 4);
     },
   );
 
@@ -169,20 +170,24 @@ function correctedTimes(scenario: Scenario): void {
   const YEAR = 31_536_000n * SECOND;
   for (const flushed of [false, true]) {
     scenario(
-      `messages of a clock that was ahead are as old as those around them${flushed ? ", flushed" : ""}`,
+      `a lookup by time skips no later timestamp, whatever their order${flushed ? ", flushed" : ""}`,
       async (_, store) => {
         const { messages } = await store.createChannel("foo");
-        const times = [0n, 10n, 10n * YEAR + 20n, 10n * YEAR + 30n, 40n, 50n, 60n];
+        const times = [0n, 10n, YEAR + 20n, YEAR + 30n, 40n, 50n, -YEAR, 50n, -YEAR];
         for (const [i, time] of times.entries()) {
           put(messages, "foo", i + 1, "x", START + time);
           if (flushed) await messages.flush();
         }
-        const now = START + YEAR;
-        const asked = [0n, 5n, 11n, 35n, 41n, 50n, 61n];
-        const found = await Promise.all(asked.map((time) => messages.sequenceAt(START + time, now)));
-        assert.deepEqual(found, [1, 2, 3, 3, 6, 6, 8]);
-        messages.evictBefore(3);
-        assert.deepEqual([await messages.sequenceAt(START, now), await messages.sequenceAt(START + 41n, now)], [3, 6]);
+        for (const first of [1, 4]) {
+          messages.evictBefore(first);
+          for (const asked of times.flatMap((time) => [time, time + 1n])) {
+            const expected = (from: number) => times.findIndex((time, i) => i + 1 >= from && time >= asked) + 1 || 10;
+            assert.equal(await messages.sequenceAt(START + asked), expected(first));
+            for (let from = 0; from <= 10; from++) {
+              assert.equal(await searchFrom(messages, from, START + asked), expected(Math.max(from, first)));
+            }
+          }
+        }
       },
     );
   }
@@ -376,7 +381,7 @@ function skipping(scenario: Scenario): void {
     assert.deepEqual([messages.first, messages.last, messages.count], [4, 8, 3]);
     assert.equal(messages.lastTimestamp, START + 6n * SECOND);
     assert.equal(await messages.sequenceAt(START + 7n * SECOND), 9);
-    const sixth = await messages.sequenceAt(START + 6n * SECOND, START + 10n * SECOND);
+    const sixth = await messages.sequenceAt(START + 6n * SECOND);
     assert.ok(sixth >= 6 && sixth <= 8, "the newest message, or what was left out behind it");
     await messages.flush();
     putMany(messages, "foo", 9, 10);

@@ -23,13 +23,16 @@ export const ServerInfo = message({
   account: string(102),
   /** The state of the import of a nats-server's directory: `pending`, or `done <fingerprint>`. Empty if there was none. */
   natsImport: string(103),
-  /** The intervals that the time has skipped; see `ClockSteps`. */
+  /** The intervals that the time has skipped before it had a record; see `ClockSteps`. */
   clockSteps: string(110),
+  /** A standalone server's `TimeRecord`. A cluster has it in its log. */
+  time: string(111),
 });
-export type ServerInfo = Omit<Message<typeof ServerInfo>, "account" | "natsImport" | "clockSteps"> & {
+export type ServerInfo = Omit<Message<typeof ServerInfo>, "account" | "natsImport" | "clockSteps" | "time"> & {
   account?: string;
   natsImport?: string;
   clockSteps?: string;
+  time?: string;
 };
 
 /** A registered client. `pingInterval` in seconds. */

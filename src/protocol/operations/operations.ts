@@ -101,7 +101,7 @@ export interface Publish {
    */
   readonly time: Nanos;
   readonly messages: PackedMessages;
-  /** The stream forgets the message ids that are older than this. By default it is `time` less the duplicate window. */
+  /** Without `Feature.elapsedTime`: the stream forgets the message ids that are older than this. */
   readonly idCutoff?: Nanos;
   /** Some messages have preconditions in their headers, which each replica checks at apply time. */
   readonly conditional?: boolean;
@@ -333,6 +333,23 @@ export interface CorrectTime {
   readonly time: Nanos;
 }
 
+/** Records a reading of the elapsed time. Needs `Feature.elapsedTime`. */
+export interface SetTime {
+  readonly kind: "set time";
+  /** An encoded `TimeRecord`. */
+  readonly record: string;
+}
+
+/** Adds a `TimeMark` for the channel's next messages, unless it has that offset. Needs `Feature.elapsedTime`. */
+export interface MarkTime {
+  readonly kind: "mark time";
+  readonly channel: string;
+  readonly offset: Nanos;
+  readonly at: Nanos;
+  /** The mark is added in any case, to limit the ages of the messages before it. */
+  readonly closes: boolean;
+}
+
 export type Operation =
   | Connect
   | Disconnect
@@ -356,7 +373,9 @@ export type Operation =
   | IdentifyOrigin
   | MarkRestore
   | LoadOperation
-  | CorrectTime;
+  | CorrectTime
+  | SetTime
+  | MarkTime;
 
 /**
  * A leader's asynchronous report to its followers about one subscription. The leader does not wait for it to commit: if

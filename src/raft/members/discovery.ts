@@ -62,6 +62,9 @@ export const Presence = message({
   operations: uint64(31),
   /** The cluster's time in Unix milliseconds; 0 if the node is not certain of it. */
   time: uint64(40),
+  /** The node's `TimeReport`. The time is in Unix milliseconds; 0 if there is none. */
+  trustedTime: uint64(41),
+  clockSteps: string(42),
 });
 export type Presence = Message<typeof Presence>;
 

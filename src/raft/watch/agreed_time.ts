@@ -4,7 +4,7 @@
  * clock, and moves only as far as the bounds demand, so no minority of wrong clocks can move it. Consensus never depends
  * on it.
  */
-import type { Cancel, Clock, TimeBounds } from "../../ports/clock.ts";
+import type { Cancel, Clock, TimeBounds, TimeReport } from "../../ports/clock.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 import { type NodeId, quorumOf } from "../core/mod.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
@@ -29,6 +29,10 @@ export class AgreedTime {
   readonly #deps: AgreedTimeDependencies;
   /** Each member's latest reply. It was written at some time between the start of the survey and its arrival. */
   readonly #replies = new Map<NodeId, TimeBounds & { readonly askedAt: Millis }>();
+  readonly #reports = new Map<NodeId, TimeReport>();
+  /** The list is replaced with each report. */
+  reports: readonly TimeReport[] = [];
+  readonly #startedAt: Millis;
   #bounds: TimeBounds | undefined;
   /** When a quorum was last heard, and this node's own clock then. */
   #heard = { at: -Infinity, own: 0n };
@@ -36,6 +40,7 @@ export class AgreedTime {
 
   constructor(deps: AgreedTimeDependencies) {
     this.#deps = deps;
+    this.#startedAt = deps.clock.now();
   }
 
   /** `undefined` until a quorum has been heard. */
@@ -92,6 +97,13 @@ export class AgreedTime {
     this.#compare(askedAt);
   }
 
+  /** Takes the report in a member's reply to a survey that began at `askedAt`. */
+  reported({ nodeId, age, trustedTime, clockSteps }: Presence, askedAt: Millis): void {
+    const isOlder = trustedTime > 0 && age > this.#deps.clock.now() - this.#startedAt;
+    const trusted = isOlder ? nanosFromMillis(trustedTime) + RESOLUTION - nanosFromMillis(askedAt) : undefined;
+    this.reports = [...this.#reports.set(nodeId, { trusted, steps: clockSteps }).values()];
+  }
+
   async #surveyAll(): Promise<void> {
     this.#compare(this.#deps.clock.now());
     await this.#deps.discovery.survey(SURVEY_DURATION, undefined, SURVEY_DURATION);
@@ -130,6 +142,15 @@ export class AgreedTime {
     const { clock } = this.#deps;
     return clock.wall() - nanosFromMillis(clock.now());
   }
+}
+
+/** Returns the fields of a presence that carry this node's report. */
+export function announcedReport(
+  report: TimeReport | undefined,
+  now: Millis,
+): Pick<Presence, "trustedTime" | "clockSteps"> {
+  const trusted = report?.trusted === undefined ? 0n : report.trusted + nanosFromMillis(now);
+  return { trustedTime: Math.max(0, Number(trusted / RESOLUTION)), clockSteps: report?.steps ?? "" };
 }
 
 function clamp(time: Nanos, { earliest, latest }: TimeBounds): Nanos {

@@ -2,7 +2,7 @@
  * The monitors of a running node: its leader, its membership, and the agreement of states, clocks and cluster
  * identities. They use the members' presences, and do not depend on a node's files or on replicated data.
  */
-export { AgreedTime } from "./agreed_time.ts";
+export { AgreedTime, announcedReport } from "./agreed_time.ts";
 export { Alarms } from "./alarms.ts";
 export { Clocks } from "./clocks.ts";
 export { Divergence } from "./divergence.ts";

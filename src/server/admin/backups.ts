@@ -24,6 +24,7 @@ import { browse } from "./browse.ts";
 import { findChannel } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
+import { timeFields } from "../../protocol/moved_times.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { REPLY } from "../../protocol/provenance.ts";
@@ -124,11 +125,10 @@ async function inPieces({ clock, maxPayload }: BackupDependencies, items: readon
 function channelCopy(deps: AdminDependencies, channel: Channel): CopiedChannel {
   const { name, incarnation, last, stream } = channel;
   const first = Math.min(firstOf(deps, channel), last + 1);
-  const steps = stream !== undefined || channel.limits.maxAge > 0n ? deps.clock.stepsSoFar : "";
   return {
     ...{ kind: "channel", name, incarnation, first_seq: first, last_seq: last },
     ...(stream === undefined ? {} : { stream: stream.config }),
-    ...(steps === "" ? {} : { clock_steps: steps }),
+    ...(stream === undefined && channel.limits.maxAge === 0n ? {} : timeFields(deps.clock.reading, channel.timeMarks)),
   };
 }
 

@@ -8,6 +8,7 @@ import { type Channel, isIndexed } from "../../streaming/mod.ts";
 import { admitChannelRemoval, admitPurge, findSeen, type SeenChannel } from "../../streaming/inspection.ts";
 import type { AdminHandlers, Result } from "./handlers.ts";
 import { commit } from "../publish/mod.ts";
+import { firstYounger } from "../replica/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
@@ -96,15 +97,15 @@ function viewOf({ recorder }: AdminDependencies, channel: Channel): ChannelView 
 /** Finds the first message that is not older than the request's `age` in seconds, or than its `time`. */
 async function sequenceAt(
   { recorder, clock }: AdminDependencies,
-  { name }: Channel,
+  channel: Channel,
   request: AdminRequest,
 ): Promise<{ readonly sequence_at?: Sequence }> {
-  const messages = recorder.channels.get(name)?.messages;
+  const messages = recorder.channels.get(channel.name)?.messages;
   if (messages === undefined || !(request.has("age") || request.has("time"))) return {};
-  const time = request.has("age")
-    ? clock.cutoff(BigInt(request.whole("age")) * BigInt(NANOS))
-    : timeOf(request.text("time"));
-  return { sequence_at: Math.max(1, await messages.sequenceAt(time, clock.wall())) };
+  const found = request.has("age")
+    ? await firstYounger(messages, clock.agesIn(channel), BigInt(request.whole("age")) * BigInt(NANOS) + 1n)
+    : await messages.sequenceAt(timeOf(request.text("time")));
+  return { sequence_at: Math.max(1, found) };
 }
 
 function timeOf(text: string): bigint {

@@ -277,7 +277,9 @@ export class Captures {
     for (let from = after + 1; (channel.stream.ids.find(id) ?? 0) <= after;) {
       const stored = await readStored(this.#deps, channel, from, channel.last);
       if (stored !== undefined && idIn(stored.headers) === id) break;
-      if (stored === undefined || knowsIdsUpTo(channel, this.#deps.clock.ageOf(stored.time))) return false;
+      if (
+        stored === undefined || knowsIdsUpTo(channel, this.#deps.clock.agesIn(channel).of(stored.sequence, stored.time))
+      ) return false;
       from = stored.sequence + 1;
       if (pauses.isDue) await pauses.pause();
     }

@@ -62,9 +62,13 @@ function publish(parts: AccountParts, request: NatsPublish, done: Done): void {
 }
 
 /** The lifetime of a consumer's message began when its stream stored it. */
-function currentMessage({ clock }: AccountParts, { message, ackSubject }: NatsPublish): MqttMessage {
+function currentMessage({ clock, machine }: AccountParts, { message, ackSubject }: NatsPublish): MqttMessage {
   const delivery = message.lifetime === undefined || ackSubject === undefined ? undefined : deliveryIn(ackSubject);
-  return delivery === undefined ? message : aged(message, millisFromNanos(clock.ageOf(delivery.time)));
+  if (delivery === undefined) return message;
+  const channel = machine.state.streams.get(delivery.stream);
+  // The timestamps of another account's or server's stream are taken for wall times.
+  const age = channel ? clock.agesIn(channel).of(delivery.sequence, delivery.time) : clock.earliest() - delivery.time;
+  return aged(message, Math.max(0, millisFromNanos(age)));
 }
 
 function refusal(description: string): NatsPublishResult {

@@ -52,6 +52,8 @@ export interface SessionRecord {
   expiry: number;
   /** The wall time at which the last connection ended; 0 while it lasts. */
   closedAt: Millis;
+  /** `closedAt` plus the time that had elapsed since then when the record was written. Absent before release 1.7.0. */
+  writtenAt?: Millis | undefined;
   /** What the last connection's CONNACK says. */
   isPresent: boolean;
   /** When the last connection ended, no entry after this one had been sent. */
@@ -200,6 +202,7 @@ const SHAPES = new Map(Object.entries<Record<string, Check>>({
     token: isText,
     expiry: Number.isFinite,
     closedAt: Number.isFinite,
+    writtenAt: optional(Number.isFinite),
     isPresent: isFlag,
     sent: isSequence,
     login: optional(isText),

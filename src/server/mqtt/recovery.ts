@@ -10,7 +10,6 @@ import {
   type Decoded,
   Kind,
   type ReceiptRecord,
-  type SessionRecord,
   type SubscriptionRecord,
   type SubstituteRecord,
   type Tombstone,
@@ -78,10 +77,10 @@ class Recovery {
     const byClient = new Map<string, Session>();
     const subjects = [...log.index.subjects(`${Kind.session}.*`)].map(({ name, last }) => ({ name, last }));
     for (const { name, last } of subjects.sort((a, b) => a.last - b.last)) {
-      const record = (await log.read<SessionRecord>(last))?.fields;
+      const { record, timeOffset } = await log.readSession(last) ?? {};
       if (record === undefined) continue;
       const id = Number(ownerOf(name));
-      const session = { ...newSession(id, record, new Queue(this.#parts, id)), sequence: last };
+      const session = { ...newSession(id, record, new Queue(this.#parts, id), timeOffset), sequence: last };
       session.queue.sent = record.closedAt === 0 ? log.next - 1 : record.sent;
       // A clean start is committed before the earlier session is removed.
       byClient.set(record.clientId, session);

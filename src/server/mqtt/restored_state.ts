@@ -15,17 +15,9 @@ import { readStored } from "../jetstream/mod.ts";
 import { commit } from "../publish/mod.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Queue } from "./queue.ts";
-import {
-  type BodyRecord,
-  encodeRecord,
-  type Entry,
-  Kind,
-  type SessionRecord,
-  STREAM_NAME,
-  type SubscriptionRecord,
-} from "./records.ts";
-import { newSession, type Session } from "./session.ts";
-import { type Record, SessionLog } from "./session_log.ts";
+import { type BodyRecord, encodeRecord, type Entry, Kind, STREAM_NAME, type SubscriptionRecord } from "./records.ts";
+import { newSession, recordAt, type Session } from "./session.ts";
+import { type Record, SessionLog, type StoredSession } from "./session_log.ts";
 import type { Sessions } from "./sessions.ts";
 import type { Recipient } from "./subscriptions.ts";
 
@@ -117,18 +109,20 @@ class Merge {
   }
 
   async #mergeSessions(): Promise<void> {
-    const newest = new Map<string, { readonly id: string; readonly record: SessionRecord }>();
+    const newest = new Map<string, { readonly id: string } & StoredSession>();
     for (
       const { name, last } of [...this.#backup.index.subjects(`${Kind.session}.*`)].sort((a, b) => a.last - b.last)
     ) {
-      const record = (await this.#backup.read<SessionRecord>(last))?.fields;
-      if (record !== undefined) newest.set(record.clientId, { id: name.slice(Kind.session.length + 1), record });
+      const stored = await this.#backup.readSession(last);
+      if (stored !== undefined) {
+        newest.set(stored.record.clientId, { id: name.slice(Kind.session.length + 1), ...stored });
+      }
       await this.#yield();
     }
-    for (const { id, record } of newest.values()) {
+    for (const { id, record, timeOffset } of newest.values()) {
       // Such a session has ended with its connection.
       if (record.expiry === 0) continue;
-      const session = this.#sessions.all.get(record.clientId) ?? await this.#addSession(id, record);
+      const session = this.#sessions.all.get(record.clientId) ?? await this.#addSession(id, { record, timeOffset });
       if (session === undefined) return;
       if (session.record.expiry > 0) this.#owners.set(`${Kind.entry}.${id}`, session);
       await this.#yield();
@@ -136,7 +130,7 @@ class Merge {
   }
 
   /** The session's record comes last, because recovery discards the subscriptions of a session that has none. */
-  async #addSession(oldId: string, record: SessionRecord): Promise<Session | undefined> {
+  async #addSession(oldId: string, { record, timeOffset }: StoredSession): Promise<Session | undefined> {
     const { log, subscriptions } = this.#parts;
     const stored = new Map<string, SubscriptionRecord>();
     for (const sequence of this.#backup.sequencesOf(`${Kind.subscription}.${oldId}`)) {
@@ -144,14 +138,17 @@ class Merge {
       if (fields !== undefined) stored.set(fields.filter, fields);
     }
     if (!this.#exists()) return undefined;
-    const session = newSession(log.next, { ...record, sent: 0 }, new Queue(this.#parts, log.next));
+    const session = newSession(log.next, { ...record, sent: 0 }, new Queue(this.#parts, log.next), timeOffset);
     for (const fields of stored.values()) {
       const filter = parseFilter(fields.filter);
       if (filter === undefined) continue;
       const sequence = log.append(`${Kind.subscription}.${session.id}`, encodeRecord(fields));
       subscriptions.add({ ...fields, ...filter, session, sequence });
     }
-    session.sequence = log.append(`${Kind.session}.${session.id}`, encodeRecord(session.record));
+    session.sequence = log.append(
+      `${Kind.session}.${session.id}`,
+      encodeRecord(recordAt(session, this.#parts.clock.now())),
+    );
     this.#sessions.recovered(session);
     return session;
   }

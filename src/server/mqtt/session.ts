@@ -2,7 +2,7 @@
 import type { Cancel } from "../../ports/clock.ts";
 import type { NodeLink } from "../../ports/mqtt.ts";
 import type { BrokerEvent, Claim, ConnectionRequest, MqttMessage, TopicFilter } from "../../protocol/mqtt/mod.ts";
-import type { Sequence } from "../../protocol/units.ts";
+import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Traffic } from "./dependencies.ts";
 import type { Queue } from "./queue.ts";
 import type { RetainedFeed } from "./retained_feed.ts";
@@ -100,6 +100,8 @@ export interface Session {
   /** Names the session's subjects. It is the sequence of its first record, so it is never reused. */
   readonly id: number;
   readonly record: SessionRecord;
+  /** After a close: the monotonic time plus this is `record.closedAt` plus the time that has elapsed since. */
+  timeOffset: Millis;
   /** The sequence of the stored record; 0 before the first. */
   sequence: Sequence;
   /** Whether `record` has changed while the disk was full. */
@@ -118,10 +120,11 @@ export interface Session {
   cancelTimer: Cancel | undefined;
 }
 
-export function newSession(id: number, record: SessionRecord, queue: Queue): Session {
+export function newSession(id: number, record: SessionRecord, queue: Queue, timeOffset: Millis = 0): Session {
   return {
     id,
     record,
+    timeOffset,
     sequence: 0,
     isUnsaved: false,
     hasEnded: false,
@@ -133,4 +136,9 @@ export function newSession(id: number, record: SessionRecord, queue: Queue): Ses
     waiting: undefined,
     cancelTimer: undefined,
   };
+}
+
+/** Returns the session's record as it is stored at the monotonic time `now`. */
+export function recordAt({ record, timeOffset }: Session, now: Millis): SessionRecord {
+  return { ...record, writtenAt: record.closedAt === 0 ? undefined : Math.floor(now + timeOffset) };
 }

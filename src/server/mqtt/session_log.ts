@@ -11,7 +11,7 @@ import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
 import { runsOfSet } from "../../protocol/operations/sequence_runs.ts";
-import { type Awaitable, type Millis, millisFromNanos, type Sequence } from "../../protocol/units.ts";
+import { type Awaitable, type Millis, millisFromNanos, nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import type { IndexedChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import { isSuitable, StreamUnusable } from "./broker_stream.ts";
@@ -23,9 +23,15 @@ import {
   decodeRecord,
   encodeRecord,
   Kind,
+  type SessionRecord,
   STREAM_NAME,
   type Tombstone,
 } from "./records.ts";
+
+export interface StoredSession {
+  readonly record: SessionRecord;
+  readonly timeOffset: Millis;
+}
 
 /** No request is decided while the next batch has this size. */
 const BATCH_BYTES = 1024 * 1024;
@@ -221,11 +227,23 @@ export class SessionLog {
   }
 
   /** Returns a committed record, whose message has its remaining lifetime. Rejects with StoreFailed. */
-  async read<Fields>(sequence: Sequence): Promise<Decoded<Fields> | undefined> {
+  async read<Fields>(sequence: Sequence): Promise<Decoded<Fields> & { readonly age: Millis } | undefined> {
     const stored = await readStored(this.#deps, this.#channel, sequence);
     if (stored === undefined) return undefined;
     const { fields, message } = decodeRecord<Fields>(sequence, stored.subject, stored.data);
-    return { fields, message: message && aged(message, millisFromNanos(this.#deps.clock.ageOf(stored.time))) };
+    const age = millisFromNanos(this.#deps.clock.agesIn(this.#channel).of(sequence, stored.time));
+    return { fields, message: message && aged(message, age), age };
+  }
+
+  /** Returns a committed session record, and the session's `timeOffset`. Rejects with StoreFailed. */
+  async readSession(sequence: Sequence): Promise<StoredSession | undefined> {
+    const { fields: record, age = 0 } = await this.read<SessionRecord>(sequence) ?? {};
+    if (record === undefined) return undefined;
+    const { clock } = this.#deps, { closedAt, writtenAt = 0 } = record;
+    const now = writtenAt >= closedAt
+      ? writtenAt + age
+      : closedAt + millisFromNanos(clock.agesIn(this.#channel).of(sequence, nanosFromMillis(closedAt)));
+    return { record, timeOffset: now - clock.now() };
   }
 
   /** Returns the sequences of a subject's records in the index. */

@@ -1,12 +1,12 @@
 /** The life of an account's sessions: connect, takeover, close, the timers for wills and expiry, and the end. */
 import { NODE_TIMEOUT } from "../../ports/mqtt.ts";
 import { type Claim, type ConnectRequest, NEVER_EXPIRES, Reason } from "../../protocol/mqtt/mod.ts";
-import { type Awaitable, type Millis, millisFromNanos, nanosFromMillis } from "../../protocol/units.ts";
+import { type Awaitable, type Millis, millisFromNanos } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Queue } from "./queue.ts";
 import { encodeRecord, Kind } from "./records.ts";
 import { RetainedFeed } from "./retained_feed.ts";
-import { newSession, type Peer, type Session } from "./session.ts";
+import { newSession, type Peer, recordAt, type Session } from "./session.ts";
 import { type Admitted, SessionAdmission } from "./session_admission.ts";
 import { handOver } from "./subscribing.ts";
 import { publishWill, storeWill } from "./wills.ts";
@@ -73,6 +73,7 @@ export class Sessions {
     if (session.peer === undefined) this.checkWill(session);
     this.#unbind(session);
     Object.assign(record, { expiry, closedAt: this.#now, sent: session.queue.sent });
+    session.timeOffset = record.closedAt - this.#parts.clock.now();
     if (!keepsWill) {
       this.revokeWill(session);
       record.token = "";
@@ -137,9 +138,9 @@ export class Sessions {
     return Math.ceil(millisFromNanos(this.#parts.clock.wall())) || 1;
   }
 
-  /** Returns the time with which a closed session's deadlines are compared. It has no steps since the close. */
-  #nowOf({ record: { closedAt } }: Session): Millis {
-    return closedAt + Math.ceil(millisFromNanos(this.#parts.clock.ageOf(nanosFromMillis(closedAt))));
+  /** Returns the time with which a closed session's deadlines are compared. */
+  #nowOf({ timeOffset }: Session): Millis {
+    return Math.round(this.#parts.clock.now() + timeOffset);
   }
 
   /** The earlier connection ends first, so that its will precedes the messages of the new one, or is cancelled. */
@@ -236,7 +237,10 @@ export class Sessions {
   #save(session: Session): void {
     const { log } = this.#parts;
     if (session.sequence > 0) log.discard(session.sequence);
-    session.sequence = log.append(`${Kind.session}.${session.id}`, encodeRecord(session.record));
+    session.sequence = log.append(
+      `${Kind.session}.${session.id}`,
+      encodeRecord(recordAt(session, this.#parts.clock.now())),
+    );
     session.isUnsaved = false;
   }
 

@@ -5,6 +5,7 @@
 import type { ClusterClock } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
 import { deduplicatesSources, readPublishConditions, sourceKey } from "../../protocol/jetstream/core.ts";
+import type { Ages } from "../../protocol/elapsed_time.ts";
 import { readOriginTime } from "../../protocol/messages/origin_time.ts";
 import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import { isErased } from "../../protocol/messages/erased_message.ts";
@@ -23,7 +24,7 @@ import {
 } from "../../streaming/mod.ts";
 import { loadCounters } from "./counters.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
-import type { MessageReader, Outbound, Recorder } from "../replica/mod.ts";
+import { firstYounger, type MessageReader, type Outbound, type Recorder } from "../replica/mod.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
 /** Other work runs after this many bytes were read. */
@@ -74,13 +75,15 @@ async function rebuildStream(deps: StreamDependencies, name: string): Promise<vo
   const { first, last } = messages;
   const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
   const replay = machine.replay(name, first, summary);
-  const oldest = clock.cutoff(BigInt(window));
+  const ages = clock.agesIn(channel);
   // A mirror has the sequences of the stream that it mirrors.
   if (replay !== undefined && mirror !== undefined && last > 0) {
     machine.restoreSourcePosition(name, `${sourceKey(mirror)} ${last}`);
   }
-  const take = messageVisitor(machine, channel, replay, oldest);
-  const from = replay === undefined ? await messages.sequenceAt(oldest) : Math.max(first, (summary?.last ?? 0) + 1);
+  const take = messageVisitor(machine, channel, replay, ages);
+  const from = replay === undefined
+    ? await firstYounger(messages, ages, BigInt(window))
+    : Math.max(first, (summary?.last ?? 0) + 1);
   let next = messages.count === 0 ? last + 1 : from;
   const pauses = new Pauses(clock);
   while (next <= last) {
@@ -96,12 +99,12 @@ async function rebuildStream(deps: StreamDependencies, name: string): Promise<vo
   await loadCounters(deps, channel);
 }
 
-/** Returns the visitor that takes a stream's stored messages. Ids of messages published before `oldest` no longer count. */
+/** Returns the visitor that takes a stream's stored messages. Only the ids within the duplicate window count. */
 function messageVisitor(
   machine: Machine,
   channel: StreamChannel,
   replay: Replay | undefined,
-  oldest: Nanos,
+  ages: Ages,
 ): MessageVisitor {
   const { name } = channel;
   const stream = channel.stream;
@@ -124,7 +127,8 @@ function messageVisitor(
       published = time.readInt64();
     }
     const at = Math.floor(millisFromNanos(published));
-    if (id !== undefined && (source === undefined || countsEveryId) && published >= oldest) {
+    const counts = id !== undefined && (source === undefined || countsEveryId);
+    if (counts && ages.of(sequence, published) < stream.config.duplicate_window) {
       machine.restoreMessageId(name, { id, sequence, time: at });
     }
     if (replay === undefined) return true;

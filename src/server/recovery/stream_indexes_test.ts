@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { StoreFailed } from "../../ports/store.ts";
+import { Ages } from "../../protocol/elapsed_time.ts";
 import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
 import { Machine, recoverState } from "../../streaming/mod.ts";
 import { rebuildStreams } from "./stream_indexes.ts";
@@ -32,7 +33,7 @@ Deno.test("an unreadable stream does not keep the others from being rebuilt", as
       syncAll() {},
     },
     reader: { read },
-    clock: { cutoff: () => 0n, now: () => 0, soon: (run: () => void) => run() },
+    clock: { agesIn: () => new Ages([], undefined, 0n), now: () => 0, soon: (run: () => void) => run() },
     outbound: { leading: true, perform: () => {} },
   };
   const failures: string[] = [];

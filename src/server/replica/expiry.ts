@@ -6,11 +6,12 @@
 import type { ClusterClock } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
-import { type MessageLog, StoreFailed } from "../../ports/store.ts";
+import { type MessageLog, searchFrom, StoreFailed } from "../../ports/store.ts";
+import { type Ages, ANY_TIME } from "../../protocol/elapsed_time.ts";
 import type { Expire } from "../../protocol/operations/operations.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../protocol/units.ts";
 import type { Channel, Machine } from "../../streaming/mod.ts";
-import type { Arrivals } from "./arrivals.ts";
+import { firstYounger } from "./aged_messages.ts";
 import type { Recorder } from "./recorder.ts";
 import { Timers } from "./timers.ts";
 
@@ -22,6 +23,10 @@ const ROUND_INTERVAL: Millis = 100;
 const PRECISION: Nanos = 10_000_000n;
 /** One round removes at most this many messages from an index. */
 const EXPIRED_AT_ONCE = 20_000;
+/** A timestamp that is further ahead comes from another clock, and would keep all later messages from expiring. */
+const AHEAD_MAX: Nanos = 61_000_000_000n;
+/** The search for such a timestamp is repeated after {@link AHEAD_MAX} and this part of `maxAge`. */
+const SEARCH_PARTS = 32n;
 const TIMER_KEY = "expire";
 
 /** A channel's due expiry, and the time of its next one; `Infinity` if that is not before the next scan. */
@@ -36,22 +41,22 @@ export class Expiry {
   readonly #journal: Journal;
   readonly #clock: ClusterClock;
   readonly #log: Log;
-  readonly #arrivals: Arrivals;
   readonly #timers: Timers;
+  /** When each channel is next searched for timestamps that are ahead. */
+  readonly #searches = new WeakMap<Channel, Millis>();
   #running = false;
   #nextScan: Millis = 0;
   /** Channels where something expires before the next scan. */
   #soon: Channel[] = [];
 
   constructor(
-    deps: { machine: Machine; recorder: Recorder; journal: Journal; clock: ClusterClock; log: Log; arrivals: Arrivals },
+    deps: { machine: Machine; recorder: Recorder; journal: Journal; clock: ClusterClock; log: Log },
   ) {
     this.#machine = deps.machine;
     this.#recorder = deps.recorder;
     this.#journal = deps.journal;
     this.#clock = deps.clock;
     this.#log = deps.log;
-    this.#arrivals = deps.arrivals;
     this.#timers = new Timers(deps.clock);
   }
 
@@ -59,6 +64,12 @@ export class Expiry {
     this.#running = true;
     this.#nextScan = this.#clock.now() + this.#scanInterval;
     this.#wakeAt(this.#nextScan);
+  }
+
+  /** Only an index records its evictions by age, so a standalone server repeats the others before it delivers anything. */
+  async catchUp(): Promise<void> {
+    const channels = this.#machine.state.channels.values().filter(({ stream }) => stream?.index === undefined);
+    await this.#tryToExpire([...channels]);
   }
 
   stop(): void {
@@ -75,15 +86,19 @@ export class Expiry {
     const channels = now < this.#nextScan ? this.#soon : [...this.#machine.state.channels.values()];
     if (now >= this.#nextScan) this.#nextScan = now + this.#scanInterval;
     this.#soon = [];
-    let next = this.#nextScan;
+    const next = Math.min(this.#nextScan, await this.#tryToExpire(channels));
+    if (this.#running) this.#wakeAt(next);
+  }
+
+  async #tryToExpire(channels: readonly Channel[]): Promise<Millis> {
     try {
-      if (this.#journal.mayServe) next = Math.min(next, await this.#expire(channels));
+      if (this.#journal.mayServe) return await this.#expire(channels);
     } catch (error) {
       const isPassing = error instanceof NotCommitted || (error instanceof StoreFailed && error.code === "full");
       if (!isPassing) throw error;
       this.#log.debug(`Expiry is put off: ${error.message}`);
     }
-    if (this.#running) this.#wakeAt(next);
+    return Infinity;
   }
 
   get #scanInterval(): Millis {
@@ -100,7 +115,11 @@ export class Expiry {
     const soon: Channel[] = [];
     let earliest = Infinity;
     for (const channel of channels) {
-      const { operation, next } = await this.#look(channel);
+      const messages = this.#recorder.channels.get(channel.name)?.messages;
+      if (messages === undefined || messages.count === 0) continue;
+      if (this.#isSearchDue(channel)) await this.#closeIfAhead(channel, messages);
+      if (channel.limits.maxAge === 0n) continue;
+      const { operation, next } = await this.#look(channel, messages);
       if (operation !== undefined) operations.push(operation);
       if (next === Infinity) continue;
       soon.push(channel);
@@ -113,28 +132,39 @@ export class Expiry {
     return Math.max(earliest, resumeAt);
   }
 
-  async #look(channel: Channel): Promise<Finding> {
-    const { name, incarnation, limits } = channel;
-    const store = this.#recorder.channels.get(name);
-    if (limits.maxAge === 0n || store === undefined || store.messages.count === 0) return NOTHING;
-    const { messages } = store;
-    const now = this.#clock.now();
-    const wall = this.#clock.wall();
-    // After a step of the time, or while it is uncertain, this exceeds the limit.
-    const maxAge = wall - this.#clock.cutoff(limits.maxAge);
-    const until = wall + BigInt(Math.ceil(this.#nextScan - now)) * 1_000_000n;
-    const before = messages.first;
-    const firstUntil = await messages.sequenceAt(until - maxAge + 1n, until);
-    if (firstUntil <= before) return NOTHING;
-    const firstByWall = Math.max(before, await messages.sequenceAt(wall - maxAge + 1n, wall));
-    const firstYoung = Math.max(before, Math.min(firstByWall, this.#arrivals.firstYounger(store, limits.maxAge, now)));
+  async #look(channel: Channel, messages: MessageLog): Promise<Finding> {
+    const { name, incarnation, limits: { maxAge } } = channel;
+    const [now, ages, before] = [this.#clock.now(), this.#clock.agesIn(channel), messages.first];
+    const wait = BigInt(Math.max(0, Math.ceil(this.#nextScan - now))) * 1_000_000n;
+    const firstAtScan = await firstYounger(messages, ages, maxAge - wait);
+    if (firstAtScan <= before) return NOTHING;
+    const firstYoung = await firstYounger(messages, ages, maxAge);
     const first = endOfSlice(channel, firstYoung);
     const operation = first > before ? { kind: "expire", channel: name, incarnation, first } as const : undefined;
     if (first < firstYoung) return { operation, next: now };
-    // Messages that are old only by the wall clock are checked again at the next scan.
-    if (firstUntil <= first || first < firstByWall) return { operation, next: Infinity };
-    const at = await expiryOf(messages, first, { maxAge, from: wall, until });
-    return { operation, next: now + millisFromNanos(at - wall) };
+    if (firstAtScan <= first) return { operation, next: Infinity };
+    return { operation, next: now + millisFromNanos(await timeLeft(messages, ages, first, maxAge, wait)) };
+  }
+
+  #isSearchDue(channel: Channel): boolean {
+    // A stream with TTLs has its `max_age` applied elsewhere.
+    const maxAge = channel.stream === undefined ? channel.limits.maxAge : BigInt(channel.stream.config.max_age);
+    if (maxAge === 0n || this.#machine.state.time === undefined) return false;
+    const now = this.#clock.now();
+    if (now < (this.#searches.get(channel) ?? now)) return false;
+    this.#searches.set(channel, now + millisFromNanos(AHEAD_MAX + maxAge / SEARCH_PARTS));
+    return true;
+  }
+
+  /** A new mark limits the ages of the messages before it, whatever their timestamps. */
+  async #closeIfAhead(channel: Channel, messages: MessageLog): Promise<void> {
+    const ages = this.#clock.agesIn(channel);
+    const [from, { last }] = [ages.marks.at(-1)?.first ?? 0, messages];
+    // A negative age is in the future. A mark that has ended needs no other.
+    const latest = ages.cutoff(from, -AHEAD_MAX);
+    if (latest === ANY_TIME || await searchFrom(messages, from, latest) > last) return;
+    const { offset, elapsed: at } = this.#clock.reading;
+    await this.#journal.commit([{ kind: "mark time", channel: channel.name, offset, at, closes: true }]);
   }
 }
 
@@ -145,16 +175,18 @@ function endOfSlice({ stream, last }: Channel, first: Sequence): Sequence {
 
 const NOTHING: Finding = { operation: undefined, next: Infinity };
 
-/** Returns the expiry time of message `sequence`, which lies in `(from, until]`. */
-async function expiryOf(
+/** Returns how long message `sequence` has left, which is at most `most`. */
+async function timeLeft(
   messages: MessageLog,
+  ages: Ages,
   sequence: Sequence,
-  { maxAge, from, until }: { maxAge: Nanos; from: Nanos; until: Nanos },
+  maxAge: Nanos,
+  most: Nanos,
 ): Promise<Nanos> {
-  while (until - from > PRECISION) {
-    const middle = (from + until) / 2n;
-    if (await messages.sequenceAt(middle - maxAge + 1n, middle) > sequence) until = middle;
-    else from = middle;
+  for (let least = 0n; most - least > PRECISION;) {
+    const middle = (least + most) / 2n;
+    if (await firstYounger(messages, ages, maxAge - middle) > sequence) most = middle;
+    else least = middle;
   }
-  return until;
+  return most;
 }

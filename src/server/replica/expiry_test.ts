@@ -5,20 +5,32 @@ import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
-import { Arrivals } from "./arrivals.ts";
 import type { TimeBounds } from "../../ports/clock.ts";
 import { ClusterTime } from "./cluster_time.ts";
 import { Expiry } from "./expiry.ts";
 
 const SECOND = 1_000_000_000n;
+const NO_TIME = {
+  recorded: () => undefined,
+  isLeading: () => true,
+  mayRecord: () => false,
+  author: "a",
+  steps: "",
+  newest: 0n,
+};
 
 /** The timestamps of a channel's messages, from sequence 1. */
 class Channel {
   first = 1;
   readonly times: bigint[] = [];
   readonly incarnation = 7;
+  readonly timeMarks = [];
 
   constructor(readonly name: string, readonly limits: { maxAge: bigint }) {}
+
+  get last(): number {
+    return this.times.length;
+  }
 
   get count(): number {
     return this.times.length - this.first + 1;
@@ -41,15 +53,13 @@ class Fixture {
   /** `undefined` while no quorum has been heard. */
   agreedTime: TimeBounds | undefined = { earliest: this.clock.wall(), latest: this.clock.wall() };
   failure: Error | undefined;
-  readonly arrivals = new Arrivals();
   readonly #stores = new Map<string, { messages: Channel }>();
   readonly expiring = new Expiry({
     machine: { state: { channels: this.channels } },
     recorder: { channels: this.#stores },
     journal: this.#journal(),
-    clock: new ClusterTime({ clock: this.clock, log: this.log, cluster: this, record: "", newest: 0n }),
+    clock: new ClusterTime({ clock: this.clock, log: this.log, cluster: this, ...NO_TIME }),
     log: this.log,
-    arrivals: this.arrivals,
   } as never);
 
   channel(name: string, maxAge: bigint): Channel {
@@ -57,13 +67,6 @@ class Fixture {
     this.channels.set(name, channel);
     this.#stores.set(name, { messages: channel });
     return channel;
-  }
-
-  /** Stores a message and records its arrival. */
-  publish(channel: Channel): void {
-    const store = this.#stores.get(channel.name)!;
-    this.arrivals.record(store as never, channel.times.length, channel.limits.maxAge, this.clock.now());
-    channel.times.push(this.clock.wall());
   }
 
   #journal() {
@@ -168,12 +171,12 @@ Deno.test("while the time is uncertain, only its earliest value expires messages
   assert.equal(fixture.proposed.length, 1);
 });
 
-Deno.test("a message whose arrival was observed expires on time despite wall clock jumps", async () => {
+Deno.test("a message expires on time despite wall clock jumps", async () => {
   const fixture = new Fixture();
   const foo = fixture.channel("foo", 60n * SECOND);
   fixture.expiring.start();
   for (let i = 0; i < 100; i++) {
-    fixture.publish(foo);
+    foo.times.push(fixture.clock.wall());
     await fixture.clock.advance(100);
   }
   const later = fixture.agreedTime!.latest + 600n * SECOND;

@@ -4,7 +4,7 @@
  * Knows the streaming machine, the store and the journal by their contracts.
  * Must not know requests: what clients sent reaches it as operations.
  */
-export { Arrivals } from "./arrivals.ts";
+export { firstYounger } from "./aged_messages.ts";
 export { ClusterTime } from "./cluster_time.ts";
 export { recoveredWithCompression } from "./compressed_log.ts";
 export { Expiry } from "./expiry.ts";
@@ -17,6 +17,7 @@ export { Recorder } from "./recorder.ts";
 export { Replica, type ReplicaListener } from "./replica.ts";
 export { type Removals } from "./removals.ts";
 export { fieldsUnder, packStored, splitStored } from "./stored_message.ts";
-export { timePublishes } from "./timed_publishes.ts";
+export { TimeRecorder } from "./time_recorder.ts";
+export { TimedPublishes } from "./timed_publishes.ts";
 export { Timers } from "./timers.ts";
 export { PAUSED_DELIVERY_RETRY } from "./write_policy.ts";

@@ -8,17 +8,16 @@ import { OutcomeUnknown, type StoreFailed } from "../../ports/store.ts";
 import { wantsCompression } from "../../protocol/jetstream/core.ts";
 import { limitsOf } from "../../protocol/limits.ts";
 import { type LoadMessages, LoadRecordReader } from "../../protocol/operations/load_operations.ts";
-import {
-  type CreateChannel,
-  messageKind,
-  type Operation,
-  type Original,
-  type PackedMessages,
-  type Publish,
+import type {
+  CreateChannel,
+  Operation,
+  Original,
+  PackedMessages,
+  Publish,
 } from "../../protocol/operations/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
 import { findInSteps, type Steps } from "../../protocol/steps.ts";
-import { type Awaitable, handled, isLater, type Millis, type Nanos, type Sequence } from "../../protocol/units.ts";
+import { type Awaitable, handled, isLater, type Millis } from "../../protocol/units.ts";
 import {
   type Channel,
   loadingChannel,
@@ -27,16 +26,12 @@ import {
   type StoredMessages,
   timestampsOf,
 } from "../../streaming/mod.ts";
-import type { Arrivals } from "./arrivals.ts";
 import type { Outbound, RefusedRecord } from "./outbound.ts";
 import { leaveGap } from "./placeholders.ts";
 import type { Recorder } from "./recorder.ts";
 import { packStored } from "./stored_message.ts";
 import { measureStreams } from "./stream_sizes.ts";
 import { doInSlices, runInSlices } from "../../ports/time_slices.ts";
-
-/** A client's publish is applied sooner than this after it got its timestamp. */
-const RESTORED_AGE: Nanos = 10_000_000_000n;
 
 /** A cluster node's record of the recently stored STAN publishes. A snapshot carries the newest beside the state. */
 export interface StoredPublishes {
@@ -49,8 +44,6 @@ export interface ApplierDependencies {
   readonly recorder: Recorder;
   readonly outbound: Outbound;
   readonly clock: Clock;
-  /** Records the arrival of messages that expire by age. */
-  readonly arrivals: Arrivals;
   /** Called with the channels that got messages. */
   readonly published: (channels: ReadonlySet<string>) => void;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
@@ -75,7 +68,6 @@ export class OperationApplier {
   readonly #recorder: Recorder;
   readonly #outbound: Outbound;
   readonly #clock: Clock;
-  readonly #arrivals: Arrivals;
   readonly #published: (channels: ReadonlySet<string>) => void;
   readonly #unverified: Set<string>;
   readonly #recent: StoredPublishes | undefined;
@@ -90,7 +82,6 @@ export class OperationApplier {
     this.#recorder = deps.recorder;
     this.#outbound = deps.outbound;
     this.#clock = deps.clock;
-    this.#arrivals = deps.arrivals;
     this.#published = deps.published;
     this.#unverified = deps.unverified;
     this.#recent = deps.recent;
@@ -265,22 +256,7 @@ export class OperationApplier {
     const { first: time, step, last: lastTimestamp } = timestampsOf(end, stream, publish.time, messages);
     const first = end.last + 1 + (messages.skipped ?? 0);
     ends.set(channel, { last: first + messages.count - 1, lastTimestamp });
-    return () => {
-      this.#recordArrival(publish, end.last);
-      return this.#recorder.append({ channel, messages, step, first, time, followsGap: first > end.last + 1 });
-    };
-  }
-
-  /** Records the arrival of the messages after `last`, unless the store already has them. */
-  #recordArrival({ channel, messages, time }: Publish, last: Sequence): void {
-    const store = this.#recorder.channels.get(channel);
-    if (store === undefined || store.messages.last > last) return;
-    const { state } = this.#machine;
-    const { maxAge } = state.channels.get(channel)?.limits ?? limitsOf(channel, state.limits);
-    if (maxAge === 0n) return;
-    // A restored message keeps its age. It is plain like a JetStream publish, but its timestamp is old.
-    if (messageKind(messages, 0) === "plain" && this.#clock.wall() - time > RESTORED_AGE) return;
-    this.#arrivals.record(store, last, maxAge, this.#clock.now());
+    return () => this.#recorder.append({ channel, messages, step, first, time, followsGap: first > end.last + 1 });
   }
 
   #flushAndApply(run: readonly Operation[], index: number, outcomes: Outcome[]): Awaitable<void> {

@@ -2,7 +2,7 @@
  * The replicated state and its messages. It applies committed operations, takes and restores snapshots, and tracks
  * which stored messages are unverified.
  */
-import type { Clock } from "../../ports/clock.ts";
+import type { ClusterClock, TimeReport } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { Corruption, MessageVisitor, SpaceReserve } from "../../ports/store.ts";
@@ -19,7 +19,6 @@ import {
   recentPublishes,
   type SnapshotWriter,
 } from "../../streaming/mod.ts";
-import { Arrivals } from "./arrivals.ts";
 import { OperationApplier, type StoredPublishes } from "./operation_applier.ts";
 import { inheritedSnapshot } from "./snapshots/inherited_snapshot.ts";
 import { recordsOf } from "./state_records.ts";
@@ -28,7 +27,7 @@ import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
 import { restoreMessages } from "./snapshots/restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
-import { OPERATIONS_VERSION } from "../../protocol/features.ts";
+import { Feature, OPERATIONS_VERSION } from "../../protocol/features.ts";
 import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";
 
 interface Health {
@@ -58,7 +57,7 @@ export class Replica implements ReplicaPort {
   readonly #recorder: Recorder;
   readonly #reader: Pick<MessageReader, "readOwn">;
   readonly #outbound: Outbound;
-  readonly #clock: Clock;
+  readonly #clock: ClusterClock;
   readonly #listener: ReplicaListener;
   readonly #recent: StoredPublishes | undefined;
   readonly #belongTo: (identity: string) => Awaitable<void>;
@@ -78,15 +77,13 @@ export class Replica implements ReplicaPort {
       recorder: Recorder;
       reader: Pick<MessageReader, "readOwn">;
       outbound: Outbound;
-      clock: Clock;
+      clock: ClusterClock;
       listener: ReplicaListener;
       /** Called with the channels that got messages, in operation order. */
       published: (channels: ReadonlySet<string>) => void;
       /** Records the cluster's identity in the store. */
       belongTo: (identity: string) => Awaitable<void>;
       recent?: StoredPublishes | undefined;
-      /** Records the arrival of messages that expire by age. */
-      arrivals?: Arrivals;
       /** The corruption that the store found. */
       damages?: readonly Corruption[] | undefined;
       /** This server's current health problems. */
@@ -95,7 +92,7 @@ export class Replica implements ReplicaPort {
       limits?: ResolvedLimits;
     },
   ) {
-    const { machine, recorder, outbound, clock, listener, published, damages = [], arrivals = new Arrivals() } = deps;
+    const { machine, recorder, outbound, clock, listener, published, damages = [] } = deps;
     this.#machine = machine;
     this.#recorder = recorder;
     this.#reader = deps.reader;
@@ -116,7 +113,6 @@ export class Replica implements ReplicaPort {
       recorder,
       outbound,
       clock,
-      arrivals,
       published: (channels) => {
         recorder.pins.published();
         this.#compactor.resume();
@@ -160,12 +156,16 @@ export class Replica implements ReplicaPort {
 
   /** The leader raises every stream to a version once all members have announced it. */
   get provenVersion(): number {
-    let version = 0;
+    let version: number = this.#machine.state.time === undefined ? 0 : Feature.elapsedTime;
     for (const { stream } of this.#machine.state.streams.values()) {
       version = Math.max(version, stream.version);
       if (version === OPERATIONS_VERSION) break;
     }
     return version;
+  }
+
+  get timeReport(): TimeReport {
+    return this.#clock.report;
   }
 
   get messageCount(): number {

@@ -1,6 +1,7 @@
 /** Converts this server's state to the stored records that the Go server also uses. */
 import type { InheritedState } from "../../ports/predecessor.ts";
 import type { ChannelStore } from "../../ports/store.ts";
+import { encodeTimeRecord } from "../../protocol/elapsed_time.ts";
 import type { SubscriptionState } from "../../protocol/messages/stored_records.ts";
 import {
   type Channel,
@@ -9,6 +10,7 @@ import {
   standaloneRecords,
   type State,
   type Subscription,
+  timeMarkRecords,
 } from "../../streaming/mod.ts";
 
 /** Each channel's first sequence comes from its store. */
@@ -19,6 +21,7 @@ export function recordsOf(state: State, stores: ReadonlyMap<string, ChannelStore
       return { id, heartbeatInbox, connId, protocol, pingInterval, pingMaxOut };
     }),
     channels: [...channels.values()].map((channel) => channelRecord(state, channel, stores.get(channel.name))),
+    ...(state.time && { time: encodeTimeRecord(state.time) }),
   };
 }
 
@@ -36,6 +39,7 @@ function channelRecord(state: State, channel: Channel, store: ChannelStore | und
       pending: [...subscription.pending.keys()].sort((a, b) => a - b),
     })),
     highestSubscriptionId: lastSubscriptionId,
+    ...(channel.timeMarks.length > 0 && { timeMarks: timeMarkRecords(channel) }),
     ...(stream && {
       stream: {
         ...{ config: stream.config, indexed: isIndexed(channel) },

@@ -2,9 +2,9 @@
  * Decides when a stream's store is compacted. One stream is compacted at a time, on every node by itself. While the disk is
  * almost full, few dead bytes suffice, and the evicted messages of STAN channels count too.
  */
-import type { Clock } from "../../ports/clock.ts";
+import type { ClusterClock } from "../../ports/clock.ts";
 import type { MessageLog } from "../../ports/store.ts";
-import { millisFromNanos, type Sequence } from "../../protocol/units.ts";
+import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
@@ -28,7 +28,7 @@ interface Dependencies {
   readonly machine: Machine;
   readonly recorder: Recorder;
   readonly outbound: Pick<Outbound, "perform">;
-  readonly clock: Clock;
+  readonly clock: ClusterClock;
   /** Whether the channel's store is known to hold the messages that the state describes. */
   isTrusted(channel: string): boolean;
 }
@@ -125,7 +125,7 @@ export class StreamCompactor {
     if (this.#isLow) return dead - history.residue > slackWhenLow(messages);
     // A standalone server recovers message ids from the stored messages, including the dead ones.
     const hasIds = !machine.isClustered &&
-      millisFromNanos(clock.wall() - BigInt(config.duplicate_window)) < ids.newestTime;
+      clock.agesIn(channel).of(ids.newest.sequence, nanosFromMillis(ids.newestTime)) < config.duplicate_window;
     return dead - history.residue > contents.bytes / 2 + (isUnderLoad || hasIds ? SLACK_UNDER_LOAD : SLACK_AT_REST);
   }
 

@@ -1,58 +1,137 @@
-/** Prepares every publish for a time that has stepped or is uncertain, whichever component proposes it. */
-import { type Journal, NotCommitted } from "../../ports/journal.ts";
+/**
+ * Precedes each publish by the operations that give its timestamp a meaning, whichever component proposes it. They are
+ * in the same commit, so no message is stored without them.
+ */
+import type { Commit, Journal } from "../../ports/journal.ts";
+import { encodeTimeRecord, isSameClock } from "../../protocol/elapsed_time.ts";
 import { allSupport, Feature, supports } from "../../protocol/features.ts";
-import type { CorrectTime, Operation } from "../../protocol/operations/operations.ts";
+import type { CorrectTime, Operation, Publish } from "../../protocol/operations/operations.ts";
+import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import { isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
-import { type Channel, isAhead, type Machine } from "../../streaming/mod.ts";
+import { type Channel, isAhead, needsMark, type State } from "../../streaming/mod.ts";
 import type { ClusterTime } from "./cluster_time.ts";
 
 /** A publish with an older time is a copy, which keeps the time of its original. */
 const FRESH: Nanos = 60_000_000_000n;
+/** A publish is committed sooner than this after it got its time. */
+const PREPARATION: Nanos = 10_000_000_000n;
 const SKIP_MIN: Nanos = 2_000_000n;
 /** A prime, because clocks count in powers of ten. */
 const SKIP_RANGE: Nanos = 99_999_989n;
+/** A mirror's `max_age` counts from the arrival, if that differs from the timestamp by more than this part of it. */
+const MIRROR_PARTS = 32n;
+const MIRROR_SLACK_MIN: Nanos = 1_000_000_000n;
+const NEW_CHANNEL = { timeMarks: [], last: 0 };
 
-/** Wraps the journal's `commit`. */
-export function timePublishes(journal: Journal, machine: Pick<Machine, "state">, clock: ClusterTime): void {
-  const commit = journal.commit.bind(journal);
-
+export class TimedPublishes {
+  readonly #next: Commit;
+  readonly #members: Pick<Journal, "operationsVersion" | "outdatedMembers">;
+  readonly #state: State;
+  readonly #clock: ClusterTime;
   /** The last sequence of each channel before this process published to it; -1 after a skip. */
-  const beginnings = new WeakMap<Channel, Sequence>();
+  readonly #beginnings = new WeakMap<Channel, Sequence>();
+  /** The offset of each channel's last proposed mark, which may not be applied yet. */
+  readonly #proposed = new WeakMap<Channel, Nanos>();
+  /** The offset before the last step. */
+  #former: Nanos | undefined;
+
+  constructor(next: Commit, members: Journal, state: State, clock: ClusterTime) {
+    [this.#next, this.#members, this.#state, this.#clock] = [next, members, state, clock];
+  }
+
+  readonly commit: Commit = (operations) => {
+    if (!operations.some(hasTimestamps)) return this.#next(operations);
+    const all = this.#clock.mayRecord
+      ? this.#withMarks(operations)
+      : operations.map((operation) => this.#withIdCutoff(operation));
+    const corrections = operations.flatMap((operation) => this.#correctionFor(operation));
+    if (corrections.length === 0 && all.length === operations.length) return this.#next(all);
+    const own = (outcomes: readonly Outcome[]) =>
+      outcomes.slice(corrections.length).filter((_, i) => all[i]?.kind !== "set time" && all[i]?.kind !== "mark time");
+    const outcomes = this.#next([...corrections, ...all]);
+    return isLater(outcomes) ? outcomes.then(own) : own(outcomes);
+  };
+
+  #withMarks(operations: readonly Operation[]): Operation[] {
+    const all: Operation[] = [];
+    const [{ reading }, recorded] = [this.#clock, this.#state.time];
+    const { offset, elapsed: at, since } = reading;
+    // The followers count on from the last record, so a leader's own precedes its first timestamp.
+    if (recorded?.author !== reading.author || !isSameClock(recorded, reading)) {
+      all.push({ kind: "set time", record: encodeTimeRecord(reading) });
+    }
+    if (offset !== recorded?.offset) this.#former = recorded?.offset;
+    const marked = new Map<string, Nanos>();
+    for (const operation of operations) {
+      if (hasTimestamps(operation)) {
+        const { channel } = operation;
+        const known = this.#state.channels.get(channel);
+        const wanted = operation.kind === "publish" ? this.#offsetOf(operation, known, offset, at, since) : offset;
+        const isInForce = marked.has(channel) ? marked.get(channel) === wanted : (
+          !needsMark(known ?? NEW_CHANNEL, wanted, since) && ((known && this.#proposed.get(known)) ?? wanted) === wanted
+        );
+        if (!isInForce) {
+          all.push({ kind: "mark time", channel, offset: wanted, at, closes: false });
+          marked.set(channel, wanted);
+          if (known !== undefined) this.#proposed.set(known, wanted);
+        }
+      }
+      all.push(operation);
+    }
+    return all;
+  }
+
+  /** Returns how far the publish's time is from the elapsed time `now`. Usually that is the server's `offset`. */
+  #offsetOf({ time }: Publish, channel: Channel | undefined, offset: Nanos, now: Nanos, since: Nanos): Nanos {
+    const own = time - now;
+    if (channel?.stream?.config.mirror === undefined || channel.limits.maxAge === 0n) {
+      // The clock may have stepped while the publish was prepared.
+      const former = now - since < PREPARATION ? this.#former ?? offset : offset;
+      return distance(own, former) < distance(own, offset) && distance(own, former) < PREPARATION ? former : offset;
+    }
+    const slack = channel.limits.maxAge / MIRROR_PARTS + MIRROR_SLACK_MIN;
+    if (distance(own, offset) <= slack) return offset;
+    const mark = channel.timeMarks.at(-1);
+    const current = this.#proposed.get(channel) ?? mark?.offset ?? 0n;
+    // A mirror that catches up gets few marks: each one limits the ages of the messages before it.
+    const isRecent = current !== mark?.offset || now - mark.at <= slack;
+    return own >= current - slack && (own <= current + slack || (isRecent && current !== offset)) ? current : own;
+  }
 
   /** Otherwise a channel's messages would get the timestamp of one that came from a clock that was ahead. */
-  const correctionFor = (operation: Operation): CorrectTime[] => {
+  #correctionFor(operation: Operation): CorrectTime[] {
     if (operation.kind !== "publish") return [];
     const { channel, time } = operation;
-    const known = machine.state.channels.get(channel);
+    const known = this.#state.channels.get(channel);
     if (known === undefined) return [];
-    if (!beginnings.has(known)) beginnings.set(known, known.last);
-    if (time > known.lastTimestamp || clock.wall() - time >= FRESH) return [];
+    if (!this.#beginnings.has(known)) this.#beginnings.set(known, known.last);
+    if (time > known.lastTimestamp || this.#clock.wall() - time >= FRESH) return [];
     if (!isAhead(known, time)) {
-      if (beginnings.get(known) !== known.last) return [];
-      beginnings.set(known, -1);
-      return skipIn(known, clock.wall());
+      if (this.#beginnings.get(known) !== known.last) return [];
+      this.#beginnings.set(known, -1);
+      return skipIn(known, this.#clock.wall());
     }
-    const mayCorrect = isAhead(known, clock.wall()) && (journal.outdatedMembers ?? []).length === 0;
+    const mayCorrect = isAhead(known, this.#clock.wall()) && (this.#members.outdatedMembers ?? []).length === 0;
     return mayCorrect ? [{ kind: "correct time", channel, time }] : [];
-  };
+  }
 
-  /** Keeps the duplicate window at its length while timestamps do not tell the age of a message id. */
-  const withIdCutoff = (operation: Operation): Operation => {
-    if (operation.kind !== "publish") return operation;
-    const stream = machine.state.channels.get(operation.channel)?.stream;
-    if (stream === undefined) return operation;
-    const window = BigInt(stream.config.duplicate_window);
-    if (clock.isSteadyFor(window) || !allSupport(journal, Feature.idCutoffs)) return operation;
-    const idCutoff = clock.cutoff(window);
+  /** Members without marks learn the duplicate window from the leader. */
+  #withIdCutoff(operation: Operation): Operation {
+    if (operation.kind !== "publish" || !allSupport(this.#members, Feature.idCutoffs)) return operation;
+    const channel = this.#state.channels.get(operation.channel);
+    if (channel?.stream === undefined) return operation;
+    const window = BigInt(channel.stream.config.duplicate_window);
+    const idCutoff = this.#clock.agesIn(channel).cutoff(channel.last, window);
     return idCutoff < operation.time - window ? { ...operation, idCutoff } : operation;
-  };
+  }
+}
 
-  journal.commit = (operations) => {
-    const corrections = operations.flatMap(correctionFor);
-    const corrected = corrections.length === 0 ? undefined : commit(corrections);
-    if (isLater(corrected)) corrected.catch(leaveToNextPublish);
-    return commit(operations.map(withIdCutoff));
-  };
+function hasTimestamps(operation: Operation): operation is Extract<Operation, { kind: "publish" | "load messages" }> {
+  return operation.kind === "publish" || operation.kind === "load messages";
+}
+
+function distance(a: Nanos, b: Nanos): Nanos {
+  return a > b ? a - b : b - a;
 }
 
 /**
@@ -62,8 +141,4 @@ export function timePublishes(journal: Journal, machine: Pick<Machine, "state">,
 function skipIn({ name: channel, stream, lastTimestamp }: Channel, now: Nanos): CorrectTime[] {
   if (stream === undefined || stream.config.mirror !== undefined || !supports(stream, Feature.timeSkips)) return [];
   return [{ kind: "correct time", channel, time: lastTimestamp + SKIP_MIN + now % SKIP_RANGE }];
-}
-
-function leaveToNextPublish(error: unknown): void {
-  if (!(error instanceof NotCommitted)) throw error;
 }

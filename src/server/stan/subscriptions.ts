@@ -186,7 +186,7 @@ export class Subscriptions {
     const isGoing = machine.state.channels.get(request.subject)?.deleting === true;
     const first = isGoing ? 0 : messages.first;
     const time = startTime(request, clock.wall());
-    return { first, sequenceAtTime: time === undefined ? 0 : await messages.sequenceAt(time, clock.wall()) };
+    return { first, sequenceAtTime: time === undefined ? 0 : await messages.sequenceAt(time) };
   }
 
   /** Commits after all publishes into the channel that were received before. */

@@ -8,7 +8,7 @@ import type { BlockPool } from "./block_pool.ts";
 import type { KnownChannel } from "./inventory.ts";
 import type { Checksum } from "./format/mod.ts";
 import type { ReadCacheBudget } from "./read_cache_budget.ts";
-import type { ExpiredUpTo } from "../../protocol/clock_steps.ts";
+import type { ExpiredUpTo } from "../../protocol/elapsed_time.ts";
 import type { DiskBudget } from "../../protocol/disk_budget.ts";
 import type { Nanos, Offset } from "../../protocol/units.ts";
 import type { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";

@@ -31,7 +31,7 @@ import { replayLog } from "./wal/mod.ts";
 import { ChannelJobs } from "./channel_jobs.ts";
 import { ChannelRemoval } from "./channel_removal.ts";
 import { FileReserve } from "./space_reserve.ts";
-import { expiredAtStart } from "../../protocol/clock_steps.ts";
+import { expiredAtStart } from "../../protocol/elapsed_time.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 
 /** Held by the process that uses the directory. */
@@ -66,6 +66,7 @@ export function openFileStore(options: OpenFileStoreOptions, ports: FileStorePor
 
 class FileStore implements Store {
   readonly name = "FILE";
+  readonly keepsMetadata = true;
   readonly reserve: FileReserve | undefined;
   readonly #context: FileContext;
   readonly #limits: ResolvedLimits;
@@ -223,12 +224,13 @@ class FileStore implements Store {
     });
   }
 
-  init(info: ServerInfo): void {
+  init(info: ServerInfo, mayWait = false): void {
     this.#needLock();
     this.#guard(() => {
       const { ports: { files }, options: { sync }, openFiles } = this.#context;
       if (!files.exists(this.#clients.handle.path)) openFiles.create(this.#clients.handle.path, sync);
-      this.#essential(() => this.#record.write(info));
+      if (mayWait) this.#record.write(info);
+      else this.#essential(() => this.#record.write(info));
     });
     this.#mark();
   }

@@ -203,6 +203,7 @@ async function checkState(state: RecoveredState | undefined, expected: FixtureSt
     account: "",
     natsImport: "",
     clockSteps: "",
+    time: "",
     mode: "",
   });
   const clients = follow(expected.clients, (other) => other.clients);

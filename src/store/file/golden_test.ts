@@ -23,6 +23,7 @@ const identity = {
   account: "",
   natsImport: "",
   clockSteps: "",
+  time: "",
   mode: "",
 };
 

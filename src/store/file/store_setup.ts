@@ -1,6 +1,6 @@
 /** What precedes the recovery of a file store: its root directory, and the components that all its channels share. */
 import { FileFailed } from "../../ports/files.ts";
-import { NONE_EXPIRED } from "../../protocol/clock_steps.ts";
+import { NONE_EXPIRED } from "../../protocol/elapsed_time.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { diskBudget } from "../../protocol/disk_budget.ts";
 import { BlockPool } from "./block_pool.ts";

@@ -25,8 +25,8 @@ export class MemoryLog implements MessageLog {
   #limits: ChannelLimits;
   readonly #warn: (text: string) => void;
   #warned = false;
-  /** Whether no message is older than one before it. */
-  #ordered = true;
+  /** From this sequence on, no message is older than one before it. */
+  #orderedFrom: Sequence = 0;
   /** Whether gaps can come from compaction, and the gaps that do not, by their first and last sequences. */
   #isCompacted = false;
   #lost: [Sequence, Sequence][] = [];
@@ -40,7 +40,7 @@ export class MemoryLog implements MessageLog {
   append(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): void {
     if (sequence <= this.last) return;
     const stamp = this.#stamp;
-    if (timestamp < this.lastTimestamp) this.#ordered = false;
+    if (timestamp < this.lastTimestamp) this.#orderedFrom = Math.max(this.#orderedFrom, sequence);
     stamp.set(timestamp);
     const size = storedSize(sequence, stamp, end - start);
     this.#blockFor(sequence, size).append(NO_HEADER, stamp, fields, start, end);
@@ -121,30 +121,16 @@ export class MemoryLog implements MessageLog {
     return this.#isCompacted = true;
   }
 
-  sequenceAt(timestamp: Nanos, now?: Nanos): Sequence {
-    const found = this.#firstSince(timestamp);
-    const isAhead = now !== undefined && found >= this.first && found <= this.last && this.#timeOf(found) > now;
-    return isAhead ? this.#afterOlder(timestamp) : found;
+  sequenceAt(timestamp: Nanos): Sequence {
+    return this.searchFrom(0, timestamp);
   }
 
-  /** Returns the sequence after the last message that is older than `timestamp`. */
-  #afterOlder(timestamp: Nanos): Sequence {
-    for (const block of this.#blocks.toReversed()) {
-      for (let sequence = block.last; sequence >= Math.max(block.first, this.first); sequence--) {
-        if (entryTime(block.entries, block.entryAt(sequence)) < timestamp) return sequence + 1;
-      }
-    }
-    return this.first;
-  }
-
-  #firstSince(timestamp: Nanos): Sequence {
+  searchFrom(from: Sequence, timestamp: Nanos): Sequence {
     if (this.last === 0) return 0;
-    if (this.count === 0) return this.last + 1;
-    if (timestamp <= this.#timeOf(this.first)) return this.first;
-    if (timestamp === this.lastTimestamp) return this.last;
     for (const block of this.#blocks) {
-      if (this.#ordered && entryTime(block.entries, (block.count - 1) * WORDS) < timestamp) continue;
-      for (let sequence = Math.max(block.first, this.first); sequence <= block.last; sequence++) {
+      const isOrdered = block.first >= this.#orderedFrom;
+      if (isOrdered && entryTime(block.entries, (block.count - 1) * WORDS) < timestamp) continue;
+      for (let sequence = Math.max(block.first, this.first, from); sequence <= block.last; sequence++) {
         if (entryTime(block.entries, block.entryAt(sequence)) >= timestamp) return sequence;
       }
     }
@@ -212,6 +198,6 @@ export class MemoryLog implements MessageLog {
     this.last = restartAt > 0 ? restartAt - 1 : 0;
     this.first = this.last > 0 ? this.last + 1 : 0;
     this.lastTimestamp = 0n;
-    this.#ordered = true;
+    this.#orderedFrom = 0;
   }
 }

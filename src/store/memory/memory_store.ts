@@ -18,6 +18,7 @@ export function openMemoryStore(options: MemoryStoreOptions = {}): Store {
 
 class MemoryStore implements Store {
   readonly name = "MEMORY";
+  readonly keepsMetadata = true;
   readonly #limits: ResolvedLimits;
   readonly #log: Log;
   readonly #channels = new Map<string, ChannelStore>();

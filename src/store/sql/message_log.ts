@@ -316,8 +316,12 @@ export class SqlMessageLog implements MessageLog, LogView {
     return this.#pages.read(from, to, maxBytes, visit);
   }
 
-  sequenceAt(timestamp: Nanos, now?: Nanos): Promise<Sequence> {
-    return this.#times.sequenceAt(timestamp, now);
+  sequenceAt(timestamp: Nanos): Promise<Sequence> {
+    return this.searchFrom(0, timestamp);
+  }
+
+  searchFrom(from: Sequence, timestamp: Nanos): Promise<Sequence> {
+    return this.#times.searchFrom(from, timestamp);
   }
 
   async erase(sequence: Sequence): Promise<void> {

@@ -19,6 +19,11 @@ export class MetadataTable {
     this.#context = context;
   }
 
+  /** A database of the Go server lacks the table, and its user may not be allowed to create it. */
+  get isMade(): boolean {
+    return this.#isMade;
+  }
+
   /** Returns all records by channel id. Rejects with StoreFailed. */
   async read(): Promise<ReadonlyMap<number, Metadata>> {
     const channels = new Map<number, Map<string, { place: number; text: string }>>();

@@ -81,15 +81,6 @@ export class RecentMessages {
     }
   }
 
-  /** The last message from `from` on that is older than `time`. */
-  lastBefore(from: Sequence, time: Nanos): Sequence | undefined {
-    for (const { first, last, entries } of this.#blocks.toReversed()) {
-      for (let each = last; each >= Math.max(from, first); each--) {
-        if (entryTime(entries, (each - first) * WORDS) < time) return each;
-      }
-    }
-  }
-
   forgetAfter(sequence: Sequence): void {
     while (this.#blocks.length > 0 && this.#blocks.at(-1)!.first > sequence) this.#blocks.pop();
     this.#blocks.at(-1)?.cut(sequence, NO_HEADER);

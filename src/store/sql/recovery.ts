@@ -1,5 +1,5 @@
 /** Recovers the store from the database, including rows that the Go server writes but would itself misread. */
-import type { ExpiredUpTo } from "../../protocol/clock_steps.ts";
+import type { ExpiredUpTo } from "../../protocol/elapsed_time.ts";
 import { bytesOf, type DatabaseRow } from "../../ports/database.ts";
 import { type ChannelLimits, StoreFailed } from "../../ports/store.ts";
 import { ClientInfo, ServerInfo, SubscriptionState } from "../../protocol/messages/stored_records.ts";

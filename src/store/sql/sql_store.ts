@@ -1,5 +1,5 @@
 /** The store in a database: the Go server's tables, written in batches. */
-import { expiredAtStart } from "../../protocol/clock_steps.ts";
+import { expiredAtStart } from "../../protocol/elapsed_time.ts";
 import type { Database } from "../../ports/database.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
@@ -124,6 +124,10 @@ class SqlStore implements Store {
       }];
     }));
     return { info, clients, channels };
+  }
+
+  get keepsMetadata(): boolean {
+    return this.#metadata.isMade;
   }
 
   async init(info: ServerInfo): Promise<void> {

@@ -1,5 +1,5 @@
 /** Finds a channel's message by its timestamp, without a query where memory suffices. */
-import type { Awaitable, Nanos, Sequence } from "../../protocol/units.ts";
+import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { ask, type SqlContext } from "./context.ts";
 import type { LogView } from "./log_view.ts";
 
@@ -19,31 +19,27 @@ export class TimeSearch {
     this.#firstTime = undefined;
   }
 
-  /** As `MessageLog.sequenceAt`. */
-  async sequenceAt(timestamp: Nanos, now?: Nanos): Promise<Sequence> {
-    const found = await this.#firstSince(timestamp);
-    if (now === undefined || found < this.#log.first || found > this.#log.last) return found;
-    const time = this.#log.recent.timeOf(found) ??
-      (this.#firstTime?.sequence === found ? this.#firstTime.time : await this.#timeOf(found));
-    return time > now ? await this.#afterOlder(timestamp) : found;
+  /** As `MessageLog.searchFrom`. */
+  async searchFrom(from: Sequence, timestamp: Nanos): Promise<Sequence> {
+    const log = this.#log;
+    if (log.last === 0) return 0;
+    if (log.count === 0) return log.last + 1;
+    const { first } = log;
+    if (from <= first && timestamp <= (log.recent.timeOf(first) ?? await this.#timeOfFirst())) return log.first;
+    // Messages can leave the memory while the database is asked.
+    for (let next = Math.max(from, log.first);;) {
+      const until = Math.min(log.recent.first - 1, log.written);
+      if (until < next) return log.recent.firstSince(next, timestamp) ?? log.last + 1;
+      const found = await this.#findSince(timestamp, next, until);
+      if (found !== undefined) return found;
+      next = until + 1;
+    }
   }
 
-  #firstSince(timestamp: Nanos): Awaitable<Sequence> {
-    if (this.#log.last === 0) return 0;
-    if (this.#log.count === 0) return this.#log.last + 1;
-    const firstTime = this.#log.recent.timeOf(this.#log.first) ??
-      (this.#firstTime?.sequence === this.#log.first ? this.#firstTime.time : undefined);
-    if (firstTime === undefined) return this.#findFirstTime().then(() => this.#firstSince(timestamp));
-    if (timestamp <= firstTime) return this.#log.first;
-    if (timestamp === this.#log.lastTimestamp && this.#log.sizes.last === this.#log.last) return this.#log.last;
-    const later = () => this.#log.recent.firstSince(this.#log.first, timestamp) ?? this.#log.last + 1;
-    const until = Math.min(this.#log.recent.first - 1, this.#log.written);
-    return until < this.#log.first ? later() : this.#findSince(timestamp, until).then((found) => found ?? later());
-  }
-
-  async #findFirstTime(): Promise<void> {
-    const { first } = this.#log;
-    this.#firstTime = { sequence: first, time: await this.#timeOf(first) };
+  async #timeOfFirst(): Promise<Nanos> {
+    const sequence = this.#log.first;
+    if (this.#firstTime?.sequence !== sequence) this.#firstTime = { sequence, time: await this.#timeOf(sequence) };
+    return this.#firstTime.time;
   }
 
   async #timeOf(sequence: Sequence): Promise<Nanos> {
@@ -52,19 +48,10 @@ export class TimeSearch {
     return BigInt(String(row?.[0] ?? 0));
   }
 
-  /** Returns the sequence after the last message that is older than `time`. */
-  async #afterOlder(time: Nanos): Promise<Sequence> {
-    const recent = this.#log.recent.lastBefore(this.#log.first, time);
-    if (recent !== undefined) return recent + 1;
-    const text = "SELECT seq FROM Messages WHERE id = ? AND seq >= ? AND timestamp < ? ORDER BY seq DESC LIMIT 1";
-    const [row] = await ask(this.#context, text, this.#log.id, this.#log.first, time);
-    return row === undefined ? this.#log.first : Number(row[0]) + 1;
-  }
-
-  async #findSince(time: Nanos, until: Sequence): Promise<Sequence | undefined> {
+  async #findSince(time: Nanos, from: Sequence, until: Sequence): Promise<Sequence | undefined> {
     const text =
       "SELECT seq FROM Messages WHERE id = ? AND seq >= ? AND seq <= ? AND timestamp >= ? ORDER BY seq LIMIT 1";
-    const [row] = await ask(this.#context, text, this.#log.id, this.#log.first, until, time);
+    const [row] = await ask(this.#context, text, this.#log.id, from, until, time);
     return row === undefined ? undefined : Number(row[0]);
   }
 }

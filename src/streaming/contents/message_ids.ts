@@ -28,6 +28,9 @@ export interface StoredId {
   readonly time: Millis;
 }
 
+/** Ids with an earlier time are outside the duplicate window. After a step of the clock that depends on the sequence. */
+export type IdCutoff = Millis | ((sequence: Sequence) => Millis);
+
 /** Receives an id in UTF-8. */
 export type IdVisitor = (bytes: Uint8Array, start: Offset, end: Offset, sequence: Sequence, time: Millis) => void;
 
@@ -64,11 +67,11 @@ export class MessageIds {
   }
 
   /** Returns the sequence of the message with this id, or `undefined` if the id is unknown or older than `oldest`. */
-  find(id: string, oldest: Millis = -Infinity): Sequence | undefined {
+  find(id: string, oldest: IdCutoff = -Infinity): Sequence | undefined {
     const position = this.#positionOf(id);
     if (position === 0) return undefined;
     const [page, row] = [this.#pageAt(position), this.#rowAt(position)];
-    return page.timeAt(row) < oldest ? undefined : page.sequenceAt(row);
+    return page.isOlder(row, oldest) ? undefined : page.sequenceAt(row);
   }
 
   /** Returns the id of the stream's last message, whose sequence is `last`; empty if it has none. */
@@ -109,7 +112,7 @@ export class MessageIds {
   }
 
   /** Evicts the ids that are older than `oldest`. */
-  forgetBefore(oldest: Millis): void {
+  forgetBefore(oldest: IdCutoff): void {
     if (this.#start < this.#end) this.#evict(oldest, 0);
   }
 
@@ -119,10 +122,10 @@ export class MessageIds {
   }
 
   /** Evicts from the queue's start, up to an id that is not older than `oldest` or until `least` ids are left. */
-  #evict(oldest: Millis, least: number): void {
+  #evict(oldest: IdCutoff, least: number): void {
     while (this.#start < this.#end && this.#size > least) {
       if (!this.#isRemoved(this.#start)) {
-        if (this.#pages[0]!.timeAt(this.#start - this.#base) >= oldest) break;
+        if (!this.#pages[0]!.isOlder(this.#start - this.#base, oldest)) break;
         this.#size--;
       }
       if (++this.#start - this.#base < PAGE_ROWS) continue;
@@ -244,6 +247,10 @@ class Page {
     const words = this.#words;
     return this.sequenceAt(row) !== 0 &&
       sameBytes(this.#bytes, startOf(words, row), words[row * WORDS + END]!, scratch, 0, length);
+  }
+
+  isOlder(row: number, cutoff: IdCutoff): boolean {
+    return this.timeAt(row) < (typeof cutoff === "number" ? cutoff : cutoff(this.sequenceAt(row)));
   }
 
   sequenceAt(row: number): Sequence {

@@ -35,7 +35,7 @@ export class MessageSchedules implements IndexWatcher {
   #sequences: Sequence[] = [];
   #states: number[] = [];
   #positions = new Map<Sequence, number>();
-  /** Local: the due times of schedules that have a later time in the heap, because the leader could not fire them. */
+  /** Local: the due times of schedules for which the leader has put another time into the heap. */
   #postponed = new Map<Sequence, Millis>();
 
   constructor(index: SubjectIndex, enabledAfter: Sequence) {
@@ -85,10 +85,29 @@ export class MessageSchedules implements IndexWatcher {
 
   /** Hides a due schedule from {@link due} until the wall time `until`. The replicated state does not change. */
   postpone(sequence: Sequence, until: Millis): void {
+    if (this.firesAt(sequence) < until) this.#fireAt(sequence, until);
+  }
+
+  /** Lets {@link due} return a schedule from the wall time `at` on. The replicated state does not change. */
+  bringForward(sequence: Sequence, at: Millis): void {
+    if (this.firesAt(sequence) > at) this.#fireAt(sequence, at);
+  }
+
+  /** Infinity for a schedule that is stopped or unknown. */
+  firesAt(sequence: Sequence): Millis {
+    return this.#times[this.#positions.get(sequence) ?? -1] ?? Infinity;
+  }
+
+  /** Returns the schedules that are to be fired after the wall time `now`. */
+  later(now: Millis): Sequence[] {
+    return this.#sequences.filter((_, position) => this.#times[position]! > now && this.#times[position]! < Infinity);
+  }
+
+  #fireAt(sequence: Sequence, time: Millis): void {
     const position = this.#positions.get(sequence);
-    if (position === undefined || this.#times[position]! >= until) return;
+    if (position === undefined || this.#times[position] === Infinity) return;
     this.#postponed.set(sequence, this.#dueAt(position));
-    this.#sift(position, until, sequence, this.#states[position]!);
+    this.#sift(position, time, sequence, this.#states[position]!);
   }
 
   /** Returns up to `most` schedules that are due at the wall time `now`, earliest first. */

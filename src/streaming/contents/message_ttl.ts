@@ -71,14 +71,18 @@ export class MessageExpiries {
     }
   }
 
-  /** Returns up to `most` wanted messages that are due at the time `now`, in ascending order. They stay until deleted. */
-  due(now: Millis, most = Infinity, isWanted: (sequence: Sequence) => boolean = () => true): Sequence[] {
+  /**
+   * Returns up to `most` messages from `from` to before `end` that are due at the time `now`, in ascending order. They stay
+   * until deleted.
+   */
+  due(now: Millis, most = Infinity, from: Sequence = 0, end: Sequence = Infinity): Sequence[] {
     const due: Sequence[] = [];
     if (this.next > now) return due;
-    for (const { earliest, sequences, times } of this.#pages) {
+    for (const { earliest, sequences, times } of this.#pages.slice(this.#placeOf(from), this.#placeOf(end) + 1)) {
       if (earliest > now) continue;
       for (let row = 0; row < times.length; row++) {
-        if (times[row]! <= now && isWanted(sequences[row]!) && due.push(sequences[row]!) >= most) return due;
+        const sequence = sequences[row]!;
+        if (times[row]! <= now && sequence >= from && sequence < end && due.push(sequence) >= most) return due;
       }
     }
     return due;

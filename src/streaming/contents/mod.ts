@@ -14,3 +14,4 @@ export { SubjectIndex } from "./subject_index.ts";
 export { SubjectPatterns } from "./subject_patterns.ts";
 export { countSubjects, findLastMatch, oldestLastValue } from "./subject_search.ts";
 export { MessageSchedules, type ScheduleChanges } from "./message_schedules.ts";
+export type { IdCutoff } from "./message_ids.ts";

@@ -5,6 +5,7 @@
 import { type ChannelLimits, DEFAULT_LIMITS, type ResolvedLimits } from "../../protocol/limits.ts";
 import type { ConsumerConfig, Counter, InheritedOrigin, StreamConfig } from "../../protocol/jetstream/mod.ts";
 import type { Millis, Nanos, Sequence } from "../../protocol/units.ts";
+import type { TimeMark, TimeRecord } from "../../protocol/elapsed_time.ts";
 import type { AckState } from "./ack_state.ts";
 import type { PinnedAckFloor } from "./consumer_position.ts";
 import type { DispatchState } from "./dispatch_state.ts";
@@ -155,6 +156,8 @@ interface ChannelFields {
   /** The newest sequence ever applied. */
   last: Sequence;
   lastTimestamp: Nanos;
+  /** In ascending order. The list is replaced, never changed. */
+  timeMarks: readonly TimeMark[];
   /** Plain subscriptions and online durables by ack inbox, members included. */
   readonly byAckInbox: Map<string, Subscription>;
   /** Every record, offline ones and placeholders included, by id: what max_subs counts. */
@@ -275,6 +278,8 @@ export interface State {
   usage: StorageBytes;
   /** The limits of the last committed `set limits`. */
   limits: ResolvedLimits;
+  /** `undefined` until the first `set time`. */
+  time: TimeRecord | undefined;
   /** Hash over everything applied so far, see `digest.ts`; 0 when unknown. */
   digest: number;
 }
@@ -293,6 +298,7 @@ export function emptyState(limits: ResolvedLimits = DEFAULT_LIMITS): State {
     accounts: new Map([[STREAMING_ACCOUNT, { streams: new Map(), subjects, usage: new Map() }]]),
     usage: { file: 0, memory: 0 },
     limits,
+    time: undefined,
     digest: 1,
   };
 }

@@ -8,6 +8,7 @@ import {
   channelLimits,
   newChannel,
   recoverRestoreMark,
+  recoverTimeMarks,
   restoreDeleted,
   restoreOrigins,
   restoreStream,
@@ -92,6 +93,7 @@ function recoverChannel(work: Work, stored: StoredChannel): void {
   const { notes: metadata = NO_METADATA } = stored;
   if (metadata.has(STREAM_KEY)) recoverStream(work.state, channel, metadata);
   recoverRestoreMark(channel, metadata);
+  recoverTimeMarks(channel, metadata);
   channel.limits = channelLimits(work.state, channel);
   const groups = new Map<string, Stored[]>();
   for (const each of [...stored.subscriptions].sort((a, b) => a.state.id - b.state.id)) {

@@ -13,6 +13,7 @@ import {
 import { REASSIGNED } from "../stan/mod.ts";
 import { fieldOf, writeStream, type Writing } from "../streams/mod.ts";
 import { CHANNELS_FIELD, ChannelSnapshot, type ConsumerSnapshot, STREAMS_FIELD } from "./format.ts";
+import { encodeTimeMarks } from "../../protocol/elapsed_time.ts";
 import { runsOfSet } from "../../protocol/operations/sequence_runs.ts";
 
 /** This many pending messages cost as much as one subscription. */
@@ -21,7 +22,7 @@ const NONE: readonly number[] = [];
 
 /** The channel must not change between the steps. */
 export function* copyChannel(channel: Channel, first: Sequence): Steps<ChannelCopy> {
-  const { name, incarnation, last, lastTimestamp, expiredBefore, lastSubscriptionId, stream } = channel;
+  const { name, incarnation, last, lastTimestamp, expiredBefore, lastSubscriptionId, stream, timeMarks } = channel;
   const budget = new StepBudget();
   const groups: GroupCopy[] = [], subscriptions: SubscriptionCopy[] = [];
   for (const group of channel.groups.values()) {
@@ -33,7 +34,15 @@ export function* copyChannel(channel: Channel, first: Sequence): Steps<ChannelCo
     if (budget.spend(1 + subscription.pending.size / PENDING_PER_ITEM)) yield;
   }
   const head = ChannelSnapshot.encode({ name, incarnation, last, lastTimestamp, expiredBefore, lastSubscriptionId });
-  return { head, groups, subscriptions, first, stream: stream && writeStream(stream), mark: channel.restoreMark };
+  return {
+    head,
+    groups,
+    subscriptions,
+    first,
+    stream: stream && writeStream(stream),
+    mark: channel.restoreMark,
+    timeMarks,
+  };
 }
 
 export interface ChannelCopy {
@@ -43,6 +52,7 @@ export interface ChannelCopy {
   readonly first: Sequence;
   readonly stream: Writing | undefined;
   readonly mark: RestoreMark | undefined;
+  readonly timeMarks: Channel["timeMarks"];
 }
 
 /** The fields are written in ascending order, so the bytes equal those of a single encoding. */
@@ -63,6 +73,7 @@ export function* encodeChannel(copy: ChannelCopy): Writing {
   body.push(ChannelSnapshot.encode({ first: copy.first }));
   const stream = copy.stream === undefined ? [] : fieldOf(STREAMS_FIELD, yield* copy.stream);
   const mark = copy.mark === undefined ? [] : [ChannelSnapshot.encode({ restoreMarks: [copy.mark] })];
+  if (copy.timeMarks.length > 0) mark.push(ChannelSnapshot.encode({ timeMarks: encodeTimeMarks(copy.timeMarks) }));
   return fieldOf(CHANNELS_FIELD, [...body, ...stream, ...mark]);
 }
 

@@ -106,6 +106,8 @@ export const ChannelSnapshot = message({
   streams: repeated(STREAMS_FIELD, StreamSnapshot),
   /** One at most. */
   restoreMarks: repeated(11, message({ job: string(1), last: uint64(2), time: int64(3) })),
+  /** As `encodeTimeMarks` writes them. */
+  timeMarks: string(12),
 });
 /** A channel in a snapshot. It holds no messages, only their range: from `first` and `expiredBefore` to `last`. */
 export type ChannelSnapshot = Message<typeof ChannelSnapshot>;
@@ -127,6 +129,8 @@ export const StateSnapshot = message({
   digestScheme: uint64(7),
   /** Not replicated: each node retains them by its own clock. Snapshots of older releases have none. */
   recent: repeated(8, RecentSnapshot),
+  /** An encoded `TimeRecord`, or empty. */
+  time: string(9),
   padding: bytes(15),
 });
 /** A decoded snapshot. */

@@ -1,4 +1,5 @@
 /** Builds the replicated state from a decoded snapshot. */
+import { decodeTimeMarks, decodeTimeRecord } from "../../protocol/elapsed_time.ts";
 import { limitsFrom } from "../../protocol/limits.ts";
 import { StepBudget, type Steps } from "../../protocol/steps.ts";
 import { attachConsumer } from "../consumers/mod.ts";
@@ -29,6 +30,7 @@ export function* stateOf(decoded: StateSnapshot): Steps<State> {
     yield* restoreChannel(fresh, channel);
     yield;
   }
+  fresh.time = decodeTimeRecord(decoded.time);
   fresh.digest = decoded.digestScheme === DIGEST_SCHEME ? decoded.digest : UNKNOWN_DIGEST;
   return fresh;
 }
@@ -38,6 +40,7 @@ export function replaceState(state: State, fresh: State): void {
   state.limits = fresh.limits;
   state.subjects = fresh.subjects;
   state.usage = fresh.usage;
+  state.time = fresh.time;
   state.digest = fresh.digest;
   replace(state.clients, fresh.clients);
   replace(state.clientsByConnId, fresh.clientsByConnId);
@@ -56,6 +59,7 @@ function* restoreChannel(state: State, from: ChannelSnapshot): Steps {
   const channel = newChannel(state, from.name, from.incarnation);
   channel.last = from.last;
   channel.lastTimestamp = from.lastTimestamp;
+  channel.timeMarks = decodeTimeMarks(from.timeMarks);
   channel.expiredBefore = from.expiredBefore;
   channel.lastSubscriptionId = from.lastSubscriptionId;
   [channel.restoreMark] = from.restoreMarks;

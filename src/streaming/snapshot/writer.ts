@@ -1,4 +1,5 @@
 /** Writes snapshots of the replicated state. */
+import { encodeTimeRecord } from "../../protocol/elapsed_time.ts";
 import { limitsWritten } from "../../protocol/limits.ts";
 import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
@@ -31,6 +32,7 @@ export class SnapshotWriter {
   /** The channels that are not completely copied, with their piece indexes. */
   readonly #left = new Map<Channel, { readonly place: number; readonly copying: Steps<ChannelCopy> }>();
   readonly #digest: number;
+  readonly #time: string;
   #nextClient = 0;
   #nextChannel = 0;
   #joining: Steps<Uint8Array> | undefined;
@@ -50,6 +52,7 @@ export class SnapshotWriter {
     this.#clients = [...state.clients.values()];
     this.#channels = [...state.channels.values()];
     this.#digest = state.digest;
+    this.#time = state.time === undefined ? "" : encodeTimeRecord(state.time);
     for (const [i, channel] of this.#channels.entries()) {
       const place = this.#clients.length + 1 + i;
       this.#left.set(channel, { place, copying: copyChannel(channel, firstOf(channel.name)) });
@@ -103,7 +106,7 @@ export class SnapshotWriter {
     if (this.#joined !== undefined) return false;
     this.#joining ??= concatenation([
       ...this.#pieces.splice(0).flat(),
-      StateSnapshot.encode({ digest: this.#digest, digestScheme: DIGEST_SCHEME }),
+      StateSnapshot.encode({ digest: this.#digest, digestScheme: DIGEST_SCHEME, time: this.#time }),
     ]);
     const step = this.#joining.next();
     if (step.done) this.#joined = step.value;

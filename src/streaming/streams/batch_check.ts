@@ -3,7 +3,6 @@ import {
   type ApiError,
   ApiErrors,
   type Counter,
-  MILLISECOND,
   notStored,
   PublishErrors,
   refusalOfOptions,
@@ -12,12 +11,14 @@ import {
 } from "../../protocol/jetstream/core.ts";
 import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import { decodeText } from "../../protocol/bytes/text.ts";
-import type { Millis } from "../../protocol/units.ts";
-import type { StreamChannel } from "../core/mod.ts";
+import { millisFromNanos, type Nanos } from "../../protocol/units.ts";
+import type { IdCutoff } from "../contents/mod.ts";
+import type { State, StreamChannel } from "../core/mod.ts";
 import { count, type Counted, counterOf } from "./counters.ts";
 import { refusalToSchedule } from "./schedules.ts";
 import { messageAt, type StagedMessage } from "./staged_message.ts";
 import { type AppendPosition, endFor } from "./stream_end.ts";
+import { idCutoffOf } from "./time_marks.ts";
 
 /** The errors of admission that precede the checks of a message's TTL and id. */
 const EARLY_ERRORS = new Set(
@@ -34,15 +35,17 @@ const EARLY_ERRORS = new Set(
  * admission has refused with `error`. Precondition: no publish to the channel is in flight.
  */
 export function firstRefusalOfBatch(
+  state: State,
   channel: StreamChannel,
   messages: PackedMessages,
   error: ApiError,
-  time: Millis,
+  wall: Nanos,
 ): ApiError {
+  const time = millisFromNanos(wall);
   const position = { channel, stream: channel.stream, last: channel.last, time };
   const members = Array.from({ length: messages.count }, (_, i) => messageAt(position, messages, i));
   const refused = members.pop()!;
-  const check = new BatchCheck(position, time - channel.stream.config.duplicate_window / MILLISECOND);
+  const check = new BatchCheck(position, idCutoffOf(state, channel, { time: wall }));
   const earlier = check.all(members);
   if ("err_code" in earlier) return earlier;
   if (refused.conditions.expectedLastId === undefined && EARLY_ERRORS.has(error.err_code)) return error;
@@ -51,7 +54,7 @@ export function firstRefusalOfBatch(
 
 export class BatchCheck {
   readonly #position: AppendPosition;
-  readonly #idCutoff: Millis;
+  readonly #idCutoff: IdCutoff;
   readonly #ids = new Set<string>();
   /** The number of messages so far on each subject. */
   readonly #subjects = new Map<string, number>();
@@ -59,7 +62,7 @@ export class BatchCheck {
   #count = 0;
   #bytes = 0;
 
-  constructor(position: AppendPosition, idCutoff: Millis) {
+  constructor(position: AppendPosition, idCutoff: IdCutoff) {
     this.#position = position;
     this.#idCutoff = idCutoff;
   }

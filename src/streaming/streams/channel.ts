@@ -36,6 +36,7 @@ import { forgetDeleted } from "./message_deletion.ts";
 import { takeStaged } from "./publish_conditions.ts";
 
 const DONE: Outcome = { kind: "done" };
+const NO_MARKS: Channel["timeMarks"] = [];
 
 /** Names of channels that are about to be created, by their lower-cased form. */
 export type PlannedChannels = Map<string, string>;
@@ -79,6 +80,7 @@ export function newChannel(state: State, name: string, incarnation: number): Cha
     expiredBefore: 0,
     last: 0,
     lastTimestamp: 0n,
+    timeMarks: NO_MARKS,
     byAckInbox: new Map(),
     subscriptions: new Map(),
     durables: new Map(),

@@ -64,3 +64,4 @@ export {
   setStream,
   upgradeStream,
 } from "./streams.ts";
+export { markTime, needsMark, recoverTimeMarks, setTime, timeMarkRecords } from "./time_marks.ts";

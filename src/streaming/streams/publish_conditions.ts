@@ -13,19 +13,17 @@ import { copiedAt } from "./mirror_positions.ts";
 import { scheduleFiredBy } from "./schedules.ts";
 import { messageAt } from "./staged_message.ts";
 import { Staging } from "./staging.ts";
+import { idCutoffOf } from "./time_marks.ts";
 
 /** Stages a publish whose first message would get the sequence after `last`, and returns the messages to store. */
 export function stage(context: Context, publish: Publish, last: Sequence): StoredMessages {
   const channel = context.state.channels.get(publish.channel);
   if (channel?.stream === undefined) return publish.messages;
   const { stream } = channel;
-  const { messages, time, idCutoff } = publish;
+  const { messages, time } = publish;
   if (stream.staged === 0) beginStaging(stream);
   const now = Number(time / BigInt(MILLISECOND));
-  const cutoff = idCutoff === undefined
-    ? now - stream.config.duplicate_window / MILLISECOND
-    : Number(idCutoff / BigInt(MILLISECOND));
-  const staging = new Staging(channel, messages, last, now, cutoff);
+  const staging = new Staging(channel, messages, last, now, idCutoffOf(context.state, channel, publish));
   const stageAll = () => {
     for (let i = 0; i < messages.count;) i += stageNext(staging, messages, i);
   };

@@ -35,17 +35,25 @@ const NOT_DUE = notStored("the schedule has fired, or was replaced or removed");
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Encodes the mark that a produced message has in place of a STAN message's guid. */
-export function firingMark(schedule: Sequence): Uint8Array {
-  return encoder.encode(`@${schedule}`);
+export interface Firing {
+  /** The sequence of the schedule. */
+  readonly schedule: Sequence;
+  /** With `Feature.earlyFirings`: the due time that the firing precedes, because the clock was set back. */
+  readonly due?: Millis | undefined;
 }
 
-/** Returns the sequence of the schedule that has produced message `i`, if one has. */
-export function scheduleFiredBy(messages: PackedMessages, i: number): Sequence | undefined {
+/** Encodes the mark that a produced message has in place of a STAN message's guid. */
+export function firingMark({ schedule, due }: Firing): Uint8Array {
+  return encoder.encode(due === undefined ? `@${schedule}` : `@${schedule} ${due}`);
+}
+
+/** Returns the schedule that has produced message `i`, if one has. */
+export function scheduleFiredBy(messages: PackedMessages, i: number): Firing | undefined {
   const { bytes, bounds } = messages;
   const [start, end] = [bounds[i * MARKS + 1]!, bounds[i * MARKS + 2]!];
-  const isMarked = messageKind(messages, i) === "copy" && bytes[start] === FIRING_MARK;
-  return isMarked ? Number(decoder.decode(bytes.subarray(start + 1, end))) : undefined;
+  if (messageKind(messages, i) !== "copy" || bytes[start] !== FIRING_MARK) return undefined;
+  const [schedule = 0, due] = decoder.decode(bytes.subarray(start + 1, end)).split(" ").map(Number);
+  return { schedule, due };
 }
 
 /** Gives a stream its schedules when its configuration first allows them. `last` is its last sequence. */
@@ -68,15 +76,16 @@ export function scheduleOf(
   return headers && { headers, published };
 }
 
-/** Returns why a message that the schedule `sequence` has produced at `time` is dropped. */
+/** Returns why a message that a schedule has produced at `time` is dropped. */
 export function refusalToFire(
   stream: Stream,
-  sequence: Sequence,
+  { schedule: sequence, due: replaced }: Firing,
   arrival: Arrival | undefined,
   time: Millis,
 ): ApiError | undefined {
   const { state = "stopped", due = 0 } = stream.schedules?.get(sequence) ?? {};
-  if (state === "stopped" || (state === "repeating" && due > time)) return NOT_DUE;
+  const hasFired = replaced === undefined ? due > time : due !== replaced;
+  if (state === "stopped" || (state === "repeating" && hasFired)) return NOT_DUE;
   // A message whose headers did not advance its schedule would be produced forever.
   return schedulerOf(stream, arrival?.schedule?.headers)?.first === sequence ? undefined : NOT_DUE;
 }

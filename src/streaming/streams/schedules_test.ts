@@ -23,11 +23,11 @@ class Stream {
   }
 
   /** `fires` is the sequence of the schedule that has produced the message. */
-  stage(subject: string, lines: readonly string[], fires?: number): Publish {
+  stage(subject: string, lines: readonly string[], fires?: number, due?: number): Publish {
     const { driver } = this;
     const packer = new MessagePacker();
     const block = encoder.encode(lines.length === 0 ? "" : ["NATS/1.0", ...lines, "", ""].join("\r\n"));
-    const mark = fires === undefined ? undefined : firingMark(fires);
+    const mark = fires === undefined ? undefined : firingMark({ schedule: fires, due });
     packer.addPlain(encoder.encode(subject), block, 0, 0, 0, block.length, block.length, mark);
     const publish: Publish = { kind: "publish", channel: CHANNEL, time: driver.wall, messages: packer.packed() };
     driver.machine.stage(publish, driver.channel(CHANNEL).last);
@@ -35,8 +35,8 @@ class Stream {
   }
 
   /** Returns whether the message is stored. */
-  publish(subject: string, lines: readonly string[], fires?: number): boolean {
-    const outcome = this.driver.machine.apply(this.stage(subject, lines, fires), 1, this.driver.now);
+  publish(subject: string, lines: readonly string[], fires?: number, due?: number): boolean {
+    const outcome = this.driver.machine.apply(this.stage(subject, lines, fires, due), 1, this.driver.now);
     return outcome.kind === "published" && outcome.count === 1;
   }
 
@@ -57,6 +57,17 @@ Deno.test("a firing that is proposed twice is stored once", () => {
     return stream.publish("t", stream.recurrence(), 3);
   };
   assert.deepEqual([10_000, 0, 9_999, 1].map(fireAfter), [true, false, false, true]);
+});
+
+Deno.test("a firing before its due time is stored once, if it names that time", () => {
+  const stream = new Stream();
+  stream.publish("s", EVERY);
+  stream.driver.now += 10_000;
+  stream.publish("t", stream.recurrence(), 1);
+  const { due } = stream.driver.channel(CHANNEL).stream!.schedules!.get(1)!;
+  stream.driver.now -= 5_000;
+  const fire = (named: number | undefined) => stream.publish("t", stream.recurrence(), 1, named);
+  assert.deepEqual([undefined, due, due].map(fire), [false, true, false]);
 });
 
 Deno.test("a firing is dropped if its schedule has ended since it was proposed", () => {

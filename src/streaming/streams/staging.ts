@@ -10,12 +10,12 @@ import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import type { AckDetails, Unstored } from "../../protocol/operations/outcomes.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { indexOf, type Rollup, type StagedPublish, type Stream, type StreamChannel } from "../core/mod.ts";
-import type { MessageIds, ScheduleChanges } from "../contents/mod.ts";
+import type { IdCutoff, MessageIds, ScheduleChanges } from "../contents/mod.ts";
 import { count, counterOf } from "./counters.ts";
 import { isOfInterest, retainArrival, retainsAll } from "./arrivals.ts";
 import { type Copied, lastCopyKey, setbackKey, timeKey } from "./mirror_positions.ts";
 import { type Arrival, exceededLimit, type Removed } from "./retention.ts";
-import { refusalToFire, refusalToSchedule } from "./schedules.ts";
+import { type Firing, refusalToFire, refusalToSchedule } from "./schedules.ts";
 import { packKept, type StagedMessage, UNCONDITIONAL } from "./staged_message.ts";
 import { endFor } from "./stream_end.ts";
 import { Feature, supports } from "../../protocol/features.ts";
@@ -26,7 +26,7 @@ export class Staging {
   readonly stream: Stream;
   readonly time: Millis;
   /** Older message ids are outside the duplicate window. */
-  readonly idCutoff: Millis;
+  readonly idCutoff: IdCutoff;
   readonly #messages: PackedMessages;
   readonly #newestBefore: MessageIds["newest"];
   readonly #kept: StagedMessage[] = [];
@@ -50,7 +50,7 @@ export class Staging {
   #last: Sequence;
   #skipped = 0;
 
-  constructor(channel: StreamChannel, messages: PackedMessages, last: Sequence, time: Millis, idCutoff: Millis) {
+  constructor(channel: StreamChannel, messages: PackedMessages, last: Sequence, time: Millis, idCutoff: IdCutoff) {
     const stream = this.stream = channel.stream;
     this.channel = channel;
     this.#messages = messages;
@@ -89,9 +89,9 @@ export class Staging {
       this.#count(message);
   }
 
-  /** Stores a message that the schedule with this sequence has produced, or returns why not. */
-  fire(message: StagedMessage, schedule: Sequence): ApiError | undefined {
-    return refusalToFire(this.stream, schedule, message.arrival, this.time) ?? void this.store(message);
+  /** Stores a message that a schedule has produced, or returns why not. */
+  fire(message: StagedMessage, firing: Firing): ApiError | undefined {
+    return refusalToFire(this.stream, firing, message.arrival, this.time) ?? void this.store(message);
   }
 
   /** Stores a mirrored, sourced or restored message, or returns why not. One without a subject is a placeholder. */

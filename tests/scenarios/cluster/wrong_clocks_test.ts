@@ -10,6 +10,7 @@ import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_
 import { SocketProcess } from "../../support/virtual/socket_net.ts";
 import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
 import { DISK, diskTest } from "../full_disks/disk_user.ts";
+import { ask, HUB, startEdge } from "../operations/edge_site.ts";
 import "../../../src/server/admin/mod.ts";
 
 const LIFETIME = 40;
@@ -33,10 +34,10 @@ function to1970({ clock }: MqttSite): number {
 }
 
 async function publish(node: SiteNode, subject: string, header = "A: b") {
-  const nats = await node.nats();
-  await nats.subscribe("reply");
-  await nats.publish(subject, "x", { reply: "reply", headers: `NATS/1.0\r\n${header}\r\n\r\n` });
-  return JSON.parse((await nats.next("reply")).payload);
+  const nats = await node.nats(), reply = `reply.${nats.connection.local.port}`;
+  await nats.subscribe(reply);
+  await nats.publish(subject, "x", { reply, headers: `NATS/1.0\r\n${header}\r\n\r\n` });
+  return JSON.parse((await nats.next(reply)).payload);
 }
 
 async function begin(site: MqttSite): Promise<void> {
@@ -294,3 +295,170 @@ siteTest("a standalone server's clock that is ahead for a while ends nothing ear
   await site.sleep(LIFETIME * 1_000);
   assert.deepEqual(await lasting(site, "late"), []);
 });
+
+async function countOf(site: MqttSite, stream: string): Promise<number> {
+  return (await (await site.leader!.nats()).api(`STREAM.INFO.${stream}`)).state.messages;
+}
+
+/** Stops all nodes, and starts them after `downtime` with this error. */
+async function reboot(site: MqttSite, error: number, downtime = 0): Promise<void> {
+  await Promise.all(site.nodes.map((node) => node.stop()));
+  await site.sleep(downtime);
+  for (const node of site.nodes) setClock(node, error), node.start();
+  await site.until(() => site.leader?.server !== undefined);
+}
+
+for (const nodes of [1, 3] as const) {
+  siteTest(`downtime counts on ${nodes} node(s) whose clocks are right`, { nodes }, async (site) => {
+    await begin(site);
+    await reboot(site, 0, LIFETIME * 1_000);
+    assert.deepEqual(await lasting(site, "late"), []);
+  });
+
+  siteTest(
+    `downtime before a start of ${nodes} node(s) with old clocks ages nothing later`,
+    { nodes },
+    async (site) => {
+      await (await site.leader!.nats()).api("STREAM.CREATE.old", { name: "old", subjects: ["old"], max_age: NANOS });
+      await publish(site.leader!, "old");
+      await reboot(site, -60 * DAY, 2 * LIFETIME * 1_000);
+      await begin(site);
+      assert.equal(await countOf(site, "old"), 1);
+      await reboot(site, 0);
+      await checkLifetimes(site);
+      assert.equal(await countOf(site, "old"), 0);
+    },
+  );
+
+  for (const restarts of [false, true]) {
+    const name = `schedules of ${nodes} node(s) follow a clock that is set back${restarts ? " at a restart" : ""}`;
+    siteTest(name, { nodes }, async (site) => {
+      const config = { name: "jobs", subjects: ["jobs.>"], allow_msg_schedules: true };
+      await (await site.leader!.nats()).api("STREAM.CREATE.jobs", config);
+      for (const node of site.nodes) setClock(node, 2 * HOUR);
+      await site.sleep(3_000);
+      for (const [key, pattern] of [["every", "@every 2s"], ["cron", "*/2 * * * * *"], ["rare", "@every 20s"]]) {
+        await publish(
+          site.leader!,
+          `jobs.${key}`,
+          `Nats-Schedule: ${pattern}\r\nNats-Schedule-Target: jobs.run.${key}`,
+        );
+      }
+      await site.sleep(5_000);
+      if (restarts) await reboot(site, 0);
+      else for (const node of site.nodes) setClock(node, 0);
+      await site.sleep(4_000);
+      const fired = async () => {
+        const { state } = await (await site.leader!.nats()).api("STREAM.INFO.jobs", { subjects_filter: "jobs.run.*" });
+        return ["every", "cron", "rare"].map((key) => state.subjects[`jobs.run.${key}`] ?? 0);
+      };
+      const before = await fired();
+      await site.sleep(20_000);
+      assert.deepEqual((await fired()).map((count, i) => count - before[i]), [10, 10, 1]);
+    });
+  }
+}
+
+siteTest("a small step back does not repeat the occurrence of a calendar schedule", {}, async (site) => {
+  const node = site.leader!;
+  await (await node.nats()).api("STREAM.CREATE.jobs", {
+    name: "jobs",
+    subjects: ["jobs.>"],
+    allow_msg_schedules: true,
+  });
+  await publish(node, "jobs.minutely", "Nats-Schedule: 0 * * * * *\r\nNats-Schedule-Target: jobs.run");
+  await site.until(async () => await countOf(site, "jobs") === 2);
+  setClock(node, -5_000);
+  await site.sleep(20_000);
+  assert.equal(await countOf(site, "jobs"), 2);
+});
+
+siteTest("short runs that end in a power loss add up, although each begins at the same date", {}, async (site) => {
+  const node = site.leader!;
+  await begin(site);
+  for (let run = 0; run < 6; run++) {
+    setClock(node, -60 * DAY - Math.round(site.clock.now()));
+    await node.restart();
+    await site.sleep(12_000);
+  }
+  assert.deepEqual(await lasting(site, "late"), []);
+});
+
+siteTest("an idle server records the time rarely, and only while something can expire", {}, async (site) => {
+  const node = site.leader!, nats = await node.nats();
+  await nats.api("STREAM.CREATE.kept", { name: "kept", subjects: ["kept"] });
+  await publish(node, "kept");
+  await site.sleep(10_000);
+  let records = 0;
+  node.files.onCall = ({ kind }) => void (kind === "rename" && records++);
+  await site.sleep(400_000);
+  assert.equal(records, 0);
+  await (await node.nats()).api("STREAM.UPDATE.kept", { name: "kept", subjects: ["kept"], max_age: 1e15 });
+  await site.sleep(400_000);
+  assert.ok(records >= 2 && records <= 4, `${records} records`);
+});
+
+for (const error of [-DAY, DAY]) {
+  siteTest(
+    `a mirror keeps messages for its max_age if its origin is off by ${error} ms`,
+    { config: HUB },
+    async (site) => {
+      const [hub, edge] = [site.leader!, await startEdge(site)];
+      setClock(edge, error);
+      await ask(edge, "$JS.API.STREAM.CREATE.LOG", { name: "LOG", subjects: ["log"] });
+      const mirror = { name: "LOG", external: { api: "$JS.shop.API" } };
+      await ask(hub, "$JS.API.STREAM.CREATE.COPY", { name: "COPY", mirror, max_age: NANOS });
+      await ask(edge, "log", "a");
+      await site.until(async () => await countOf(site, "COPY") === 1);
+      await hub.restart();
+      await site.sleep(LIFETIME * 1_000 - 5_000);
+      assert.equal(await countOf(site, "COPY"), 1);
+      await site.sleep(10_000);
+      assert.equal(await countOf(site, "COPY"), 0);
+    },
+  );
+}
+
+siteTest("restored timestamps that are ahead keep nothing from expiring", {}, async (site) => {
+  const files = await backUpAndReplace(site, 3_650 * DAY, false);
+  await operate(site, files, restore, "--original-times");
+  await publish(site.leader!, "channel");
+  await site.sleep(LIFETIME * 1_000 - 5_000);
+  assert.deepEqual([await countOf(site, "channel"), await countOf(site, "indexed")], [2, 1]);
+  await site.sleep(10_000);
+  assert.deepEqual([await countOf(site, "channel"), await countOf(site, "indexed")], [0, 0]);
+});
+
+siteTest("a node that was down during the correction, or is new, keeps everything", { nodes: 3 }, async (site) => {
+  await reboot(site, -DAY);
+  await begin(site);
+  const [absent, replaced] = site.followers;
+  await absent!.stop();
+  for (const node of site.nodes) setClock(node, 0);
+  await site.sleep(3_000);
+  absent!.start();
+  await site.until(() => absent!.server !== undefined);
+  await makeLeader(site, absent!);
+  replaced!.kill();
+  replaced!.files = new MemoryFiles();
+  replaced!.start();
+  await site.until(() => replaced!.server !== undefined);
+  await makeLeader(site, replaced!);
+  await checkLifetimes(site);
+});
+
+for (const error of [DAY, -DAY]) {
+  siteTest(`a restore keeps the ages of data that follows a step by ${error} ms`, {}, async (site) => {
+    const [node, files] = [site.leader!, new MemoryFiles()];
+    await (await node.connect("first", { properties: { sessionExpiryInterval: 1 } })).disconnect();
+    await site.sleep(2_000);
+    setClock(node, error);
+    await begin(site);
+    await operate(site, files, backup);
+    node.kill();
+    node.files = new MemoryFiles();
+    await reboot(site, 0);
+    await operate(site, files, restore);
+    await checkLifetimes(site);
+  });
+}

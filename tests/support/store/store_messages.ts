@@ -79,6 +79,7 @@ export const identity: ServerInfo = {
   account: "",
   natsImport: "",
   clockSteps: "",
+  time: "",
   mode: "",
 };
 

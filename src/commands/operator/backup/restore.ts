@@ -29,7 +29,7 @@ export const restore = singleCommand({
   details: [
     "  --channels a,b.*  Only these channels: comma-separated names or patterns",
     "  --as copy.*       Restore under a new name; * stands for the original name",
-    "  --original-times  Keep all timestamps, even if data then expires because the server's clock had stepped forward",
+    "  --original-times  Keep all timestamps, even if data then expires because the server's clock was wrong",
   ],
   options: { channels: "value", as: "value", "original-times": "flag" },
   words: [1, 1],

@@ -1,6 +1,7 @@
 /** Derives the limits of a stream's channel from the stream's configuration. */
 import { type ChannelLimits, deliveryLimits } from "../../limits.ts";
 import { isChannel, messageLimit, type StreamConfig } from "./stream_config.ts";
+import { MARK_KEY_PREFIX } from "../../elapsed_time.ts";
 import { Feature, supports } from "../../features.ts";
 
 /** The key of the channel metadata record that holds the stream. */
@@ -22,6 +23,12 @@ export function streamLimits(limits: ChannelLimits, config: StreamConfig, isInde
 
 /** Returns the limits with which a store opens a channel that has these metadata records. */
 export function recordedLimits(limits: ChannelLimits, metadata: ReadonlyMap<string, string>): ChannelLimits {
+  const own = ownLimits(limits, metadata);
+  // A store takes timestamps for ages, which is wrong where there are marks.
+  return metadata.keys().some((key) => key.startsWith(MARK_KEY_PREFIX)) ? { ...own, maxAge: 0n } : own;
+}
+
+function ownLimits(limits: ChannelLimits, metadata: ReadonlyMap<string, string>): ChannelLimits {
   const text = metadata.get(STREAM_KEY);
   if (text === undefined) return limits;
   const { config, apart: indexed = !isChannel(config), version = Feature.jetStream } = JSON.parse(text) as {

@@ -277,7 +277,7 @@ async function startOf(
       return from(config.opt_start_seq!);
     case "by_start_time": {
       const time = parseApiTime(config.opt_start_time!)!;
-      const first = await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
+      const first = await messagesOf(deps, channel).sequenceAt(time);
       return from(firstMatching(channel, config, first));
     }
     case "last":

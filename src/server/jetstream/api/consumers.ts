@@ -138,7 +138,7 @@ async function reset(
   const { name, config, group } = shown;
   const asked = fieldsOf(request).sequence("seq") ?? 0;
   const time = asked === 0 ? undefined : parseApiTime(config.opt_start_time ?? "");
-  const startByTime = time === undefined ? 0 : await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall());
+  const startByTime = time === undefined ? 0 : await messagesOf(deps, channel).sequenceAt(time);
   if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   if (group.members.some(({ consumer, offline }) => consumer === undefined && !offline)) {
     return invalidReset(consumerInUse(shown));

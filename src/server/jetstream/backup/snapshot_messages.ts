@@ -4,10 +4,9 @@
  * The store may drop one of them before it is read, for example the revision of a key that was overwritten. The backup would
  * then lack that key, so it continues with the messages that have arrived in the meantime.
  *
- * The archive cannot record the steps of a clock, so the times of data that can expire move past them.
+ * The archive cannot record the elapsed time, so the times of data that can expire move to the current clock.
  */
-import { ClockSteps } from "../../../protocol/clock_steps.ts";
-import { hasLifetimes, isSessionRecord, movedSession } from "../../../protocol/moved_times.ts";
+import { hasLifetimes, isSessionRecord, type Move, movedSession, moveTo } from "../../../protocol/moved_times.ts";
 import { isErased } from "../../../protocol/messages/erased_message.ts";
 import type { LoadedMessage, SourcesState } from "../../../protocol/jetstream/mod.ts";
 import { MessageParts } from "../../../protocol/messages/message_headers.ts";
@@ -35,7 +34,8 @@ export class SnapshotMessages {
   readonly #headersOf: (headers: Uint8Array, subject: Uint8Array) => Uint8Array;
   readonly #found = new MessageParts();
   readonly #time = new VarintReader();
-  readonly #steps: ClockSteps | undefined;
+  /** `undefined` if the timestamps stay. */
+  #move: Move | undefined;
   #rounds = 0;
   /** The messages of an indexed stream when the current round began. */
   #live: { has(sequence: Sequence): boolean } | undefined;
@@ -48,8 +48,6 @@ export class SnapshotMessages {
     this.#deps = deps;
     this.#channel = channel;
     this.#headersOf = natsSourceHeaders(channel.stream.config.sources ?? []);
-    const steps = hasLifetimes(channel.stream.config) ? deps.clock.stepsSoFar : "";
-    this.#steps = steps === "" ? undefined : ClockSteps.ofBackup(steps, deps.clock.wall());
     this.#next = channel.stream.contents.first || channel.last + 1;
     this.#beginRound();
   }
@@ -91,11 +89,10 @@ export class SnapshotMessages {
     else this.sources = natsSourcesState(this.#channel.stream, last);
     this.#live = index?.liveRecords();
     this.last = last;
-    this.lastTimestamp = this.#moved(lastTimestamp);
-  }
-
-  #moved(timestamp: Nanos): Nanos {
-    return timestamp === 0n || this.#steps === undefined ? timestamp : this.#steps.movedPast(timestamp);
+    const { clock } = this.#deps;
+    const moves = hasLifetimes(this.#channel.stream.config);
+    this.#move = moves ? moveTo(clock.agesIn(this.#channel), clock.reading.offset) : undefined;
+    this.lastTimestamp = this.#move?.(last, lastTimestamp) ?? lastTimestamp;
   }
 
   #messageOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number): LoadedMessage | undefined {
@@ -108,13 +105,14 @@ export class SnapshotMessages {
     this.#time.reset(buffer, found.timeStart, end);
     const subject = buffer.subarray(found.subjectStart, found.subjectEnd);
     const payload = buffer.subarray(found.dataStart, found.dataEnd);
-    const isSession = this.#steps !== undefined && isSessionRecord(this.#channel.stream.config.name, subject);
+    const [move, time] = [this.#move, found.timeStart === 0 ? 0n : this.#time.readInt64()];
+    const isSession = move !== undefined && isSessionRecord(this.#channel.stream.config.name, subject);
     return {
       sequence,
-      timestamp: found.timeStart === 0 ? 0n : this.#moved(this.#time.readInt64()),
+      timestamp: move?.(sequence, time) ?? time,
       subject,
       headers: this.#headersOf(buffer.subarray(found.headersStart, found.headersEnd), subject),
-      payload: isSession ? movedSession(payload, this.#steps) : payload,
+      payload: isSession ? movedSession(sequence, payload, move) : payload,
     };
   }
 

@@ -62,7 +62,7 @@ export async function unexpired(
   now: Nanos,
 ): Promise<((sequence: Sequence) => boolean) | undefined> {
   if (config.sealed || (config.subject_delete_marker_ttl ?? 0) > 0 || contents.size === 0) return undefined;
-  const firstYoung = config.max_age > 0 ? await messages.sequenceAt(now - BigInt(config.max_age) + 1n, now) : 0;
+  const firstYoung = config.max_age > 0 ? await messages.sequenceAt(now - BigInt(config.max_age) + 1n) : 0;
   const ending = hasDormantTtls({ config, version }) ? undefined : index?.ending;
   const due = new Set(ending?.due(millisFromNanos(now)));
   if (firstYoung <= contents.first && due.size === 0) return undefined;

@@ -344,7 +344,7 @@ export class StreamLoad {
     if (refusal !== undefined && !this.#isTrusted) throw new LoadRefused(refusal);
     const idsSince = this.#ids !== undefined && this.#state !== undefined
       ? BigInt(this.#state.lastTime) + 1n
-      : this.#deps.clock.cutoff(BigInt(this.config.duplicate_window));
+      : this.#deps.clock.earliest() - BigInt(this.config.duplicate_window);
     const records = this.#writer.take();
     this.#inFlight = this.#commit([{
       kind: "load messages",

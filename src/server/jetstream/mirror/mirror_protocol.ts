@@ -58,6 +58,7 @@ export interface OriginConsumer {
 
 /** The numbers in the reply subject of a delivery. */
 export interface DeliveryInfo {
+  readonly stream: string;
   readonly sequence: Sequence;
   /** The consumer sequence. */
   readonly number: number;
@@ -221,7 +222,12 @@ export function deliveryIn(ackSubject: string): DeliveryInfo | undefined {
   const numbers = tokens.slice(from, from + 4);
   if (numbers.length < 4 || !numbers.every((token) => /^\d{1,19}$/.test(token))) return undefined;
   const [sequence, number, time, pending] = numbers as [string, string, string, string];
-  const info = { sequence: Number(sequence), number: Number(number), pending: Number(pending) };
+  const info = {
+    stream: tokens[from - 3] ?? "",
+    sequence: Number(sequence),
+    number: Number(number),
+    pending: Number(pending),
+  };
   return Number.isSafeInteger(info.sequence) ? { ...info, time: BigInt.asIntN(64, BigInt(time)) } : undefined;
 }
 

@@ -2,7 +2,6 @@
  * The leader's periodic work on streams. It expires messages in streams with per-message TTLs, where the last message of a
  * subject can leave a marker for that subject's watchers. It also raises the streams' versions after a rolling upgrade.
  */
-import type { ClusterClock } from "../../../ports/clock.ts";
 import { NotCommitted } from "../../../ports/journal.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { isKeyPurge } from "../../../protocol/jetstream/kv.ts";
@@ -10,11 +9,12 @@ import { MessagePacker } from "../../../protocol/operations/message_packer.ts";
 import type { Operation, Publish } from "../../../protocol/operations/operations.ts";
 import { runsOf } from "../../../protocol/operations/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
-import { hasDormantTtls, indexOf, MessageExpiries, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
+import { hasDormantTtls, indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
-import type { Timers } from "../../replica/mod.ts";
-import { type MessageStores, readStored } from "../read/stored_copy.ts";
+import { firstYounger, type Timers } from "../../replica/mod.ts";
+import { readStored } from "../read/stored_copy.ts";
 import type { StreamDependencies } from "../api/streams.ts";
+import { endedTtls } from "./ended_ttls.ts";
 import { isLoading } from "../../../protocol/operations/load_operations.ts";
 import { appliesTo, Feature, isBehind } from "../../../protocol/features.ts";
 
@@ -32,11 +32,9 @@ const encoder = new TextEncoder();
 
 export class MessageExpirer {
   readonly #deps: StreamDependencies & { readonly timers: Timers };
-  readonly #deadlines: TtlDeadlines;
 
   constructor(deps: StreamDependencies & { readonly timers: Timers }) {
     this.#deps = deps;
-    this.#deadlines = new TtlDeadlines(deps);
   }
 
   /** Runs rounds while this server leads. */
@@ -46,7 +44,7 @@ export class MessageExpirer {
     if (outbound.leading && journal.mayServe) {
       await this.#raiseVersions();
       for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
-        const wall = clock.earliest();
+        const wall = clock.wall();
         const hasRemoved = await this.#removeFrom(channel);
         const left = (channel.stream?.contents.nextExpiry ?? Infinity) - millisFromNanos(wall);
         // A deadline that has passed without a removal is postponed, or waits for a retry.
@@ -100,12 +98,12 @@ export class MessageExpirer {
   async #dueIn(channel: StreamChannel): Promise<readonly Sequence[]> {
     const { name, stream } = channel;
     const { index, config } = stream;
-    if (index?.isComplete !== true) return [];
-    const due = await this.#deadlines.due(channel, AT_ONCE);
     const messages = this.#deps.recorder.channels.get(name)?.messages;
-    if (config.allow_msg_ttl !== true || config.max_age === 0 || messages === undefined) return due;
+    if (index?.isComplete !== true || messages === undefined) return [];
     const { clock } = this.#deps;
-    const first = await messages.sequenceAt(clock.cutoff(BigInt(config.max_age)) + 1n, clock.wall());
+    const due = await endedTtls(index.ending, messages, clock.agesIn(channel), AT_ONCE);
+    if (config.allow_msg_ttl !== true || config.max_age === 0) return due;
+    const first = await firstYounger(messages, clock.agesIn(channel), BigInt(config.max_age));
     if (index.first === 0 || index.first >= first) return due;
     // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
     const isExact = appliesTo(this.#deps.machine, channel.stream, Feature.maxAgeOverTtl);
@@ -175,39 +173,4 @@ function hasExpiringMessages({ stream }: StreamChannel): boolean {
 /** Whether the message is itself a marker or a KV purge. It then expires without leaving a marker. */
 function isEnd(headers: string): boolean {
   return headers.includes(MARKER) || isKeyPurge(headers);
-}
-
-/**
- * Finds the messages whose TTL has ended. A stream's index has each deadline as a wall time, which comes too early if the
- * time has stepped forward since the publish. Such a message is checked against its age, and postponed.
- */
-class TtlDeadlines {
-  readonly #deps: MessageStores & { readonly clock: ClusterClock };
-  /** Deadlines on the monotonic clock. */
-  readonly #postponed = new WeakMap<StreamChannel, MessageExpiries>();
-
-  constructor(deps: MessageStores & { readonly clock: ClusterClock }) {
-    this.#deps = deps;
-  }
-
-  /** Examines up to `most` messages, and returns the expired ones in ascending order. Rejects with StoreFailed. */
-  async due(channel: StreamChannel, most: number): Promise<Sequence[]> {
-    const { clock, recorder } = this.#deps;
-    const index = indexOf(channel.stream);
-    const postponed = this.#postponed.get(channel) ?? new MessageExpiries();
-    const [now, wall, { stepsEnd }] = [clock.now(), millisFromNanos(clock.earliest()), clock];
-    const candidates = index.ending.due(wall, most, (sequence) => (postponed.get(sequence) ?? now) <= now);
-    const messages = recorder.channels.get(channel.name)?.messages;
-    if (stepsEnd === 0n || candidates.length === 0 || messages === undefined) return candidates;
-    this.#postponed.set(channel, postponed);
-    const due: Sequence[] = [];
-    for (const sequence of candidates) {
-      const stored = await readStored(this.#deps, channel, sequence);
-      const deadline = index.ending.get(sequence) ?? 0;
-      const left = stored === undefined ? 0 : deadline - millisFromNanos(stored.time + clock.ageOf(stored.time));
-      if (left > 0) postponed.add(sequence, clock.now() + left, index);
-      else due.push(sequence);
-    }
-    return due;
-  }
 }

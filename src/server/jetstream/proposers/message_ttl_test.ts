@@ -8,6 +8,15 @@ import { ClusterTime, Timers } from "../../replica/mod.ts";
 import { MessageExpirer } from "./message_ttl.ts";
 
 /** A stream with one message that has a TTL of one second, and one without a TTL. */
+const NO_TIME = {
+  recorded: () => undefined,
+  isLeading: () => true,
+  mayRecord: () => false,
+  author: "a",
+  steps: "",
+  newest: 0n,
+};
+
 function watched() {
   const clock = new VirtualClock();
   const index = new SubjectIndex();
@@ -16,6 +25,7 @@ function watched() {
   const channel = {
     name: "s",
     incarnation: 7,
+    timeMarks: [],
     stream: { index, contents: index, config: { max_age: 0, allow_msg_ttl: true } },
   };
   const commits: { readonly at: number; readonly operations: readonly Operation[] }[] = [];
@@ -31,10 +41,10 @@ function watched() {
     },
   };
   const parts = {
-    clock: new ClusterTime({ clock, log: silentLog, cluster: journal, record: "", newest: 0n }),
+    clock: new ClusterTime({ clock, log: silentLog, cluster: journal, ...NO_TIME }),
     ...{ journal, timers: new Timers(clock), outbound: { leading: true }, publisher: { flush: () => {} } },
     machine: { state: { streams: new Map([["s", channel]]) } },
-    recorder: { channels: new Map() },
+    recorder: { channels: new Map([["s", { messages: { last: 1 } }]]) },
   };
   const times = new MessageExpirer(parts as unknown as ConstructorParameters<typeof MessageExpirer>[0]);
   return { clock, journal, commits, times, begun: clock.now() };

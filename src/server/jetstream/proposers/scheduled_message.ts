@@ -2,6 +2,7 @@
 import type { ClusterClock } from "../../../ports/clock.ts";
 import { joined } from "../../../protocol/bytes/bytes.ts";
 import {
+  firstDueTime,
   formatInZone,
   nextDueTime,
   parseSchedulePattern,
@@ -13,15 +14,16 @@ import {
   UTC,
 } from "../../../protocol/jetstream/mod.ts";
 import { type Millis, millisFromNanos, type Sequence } from "../../../protocol/units.ts";
-import { goneAt, indexOf, type Machine, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
+import { goneAt, indexOf, type Machine, NEVER, schedulesOf, type StreamChannel } from "../../../streaming/mod.ts";
 import { SubjectRewriting } from "../publish/republishing.ts";
 import { type MessageStores, readStored, type StoredCopy } from "../read/stored_copy.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
-import { required } from "../../../protocol/assert.ts";
 
 export interface ScheduledMessage {
   /** The sequence of its schedule. */
   readonly schedule: Sequence;
+  /** The schedule's due time, if the message precedes it. */
+  readonly due: Millis | undefined;
   readonly subject: Uint8Array;
   /** The header block, followed by the data. */
   readonly payload: Uint8Array;
@@ -62,32 +64,53 @@ export async function scheduledMessage(
   sequence: Sequence,
   now: Millis,
 ): Promise<ScheduledMessage | NotProduced> {
-  const { config, schedules } = channel.stream;
+  const { config } = channel.stream;
   // A schedule that is staged but not applied may be rolled back.
   const own = sequence > channel.last ? CHANGED : await read(stores, channel, sequence);
   if ("retryAfter" in own) return own;
   const isExact = appliesTo(stores.machine, channel.stream, Feature.maxAgeOverTtl);
-  if (expiryOf(own, config, isExact) <= millisFromNanos(own.time + stores.clock.ageOf(own.time))) return EXPIRED;
+  const age = stores.clock.agesIn(channel).of(sequence, own.time);
+  if (expiryOf(own, config, isExact) <= millisFromNanos(own.time + age)) return EXPIRED;
   const headers = readScheduleHeaders(own.headers) ?? {};
   const pattern = parseSchedulePattern(headers.pattern ?? "", headers.timeZone);
   if (pattern === undefined || !headers.target) return UNSUPPORTED;
   const source = headers.source ? indexOf(channel.stream).subject(headers.source) : undefined;
   const content = source === undefined ? own : await read(stores, channel, source.lastUpTo(channel.last));
   if ("retryAfter" in content) return content;
-  const schedule = required(schedules, "the stream's schedules").get(sequence);
+  const schedule = schedulesOf(channel.stream).get(sequence);
   if (schedule === undefined) return CHANGED;
   const { bytes, start, end } = indexOf(channel.stream).subjectAt(sequence)!.bytes;
-  const due = nextDueTime(pattern, schedule.due, now);
+  const due = nextDueTime(pattern, Math.min(schedule.due, schedulesOf(channel.stream).firesAt(sequence)), now);
   const next = due === undefined ? PURGE : formatInZone(due, pattern.kind === "cron" ? pattern.zone : UTC);
   const block = producedHeaders(content.headers, bytes.subarray(start, end), headers, next);
   const copied = content.headers.length + content.data.length - own.headers.length - own.data.length;
   return {
     schedule: sequence,
+    due: schedule.due > now && appliesTo(stores.machine, channel.stream, Feature.earlyFirings)
+      ? schedule.due
+      : undefined,
     subject: transformedSubject(config, encoder.encode(headers.target), isExact, now + sequence),
     payload: joined([block, content.data]),
     headersLength: block.length,
     growth: due === undefined ? Math.max(0, copied) : block.length + content.data.length,
   };
+}
+
+/**
+ * Returns when a schedule is due for a clock that was set back to `now`. After a small step a calendar schedule keeps its
+ * time, so that it does not repeat an occurrence. Throws StoreFailed.
+ */
+export async function dueAfterStep(
+  stores: MessageStores,
+  channel: StreamChannel,
+  sequence: Sequence,
+  { now, isSmall }: { readonly now: Millis; readonly isSmall: boolean },
+): Promise<Millis> {
+  const own = await readStored(stores, channel, sequence);
+  const headers = (own && readScheduleHeaders(own.headers)) ?? {};
+  const pattern = parseSchedulePattern(headers.pattern ?? "", headers.timeZone);
+  const due = pattern === undefined || (isSmall && pattern.kind === "cron") ? undefined : firstDueTime(pattern, now);
+  return Math.min(due ?? Infinity, schedulesOf(channel.stream).get(sequence)?.due ?? Infinity);
 }
 
 async function read(

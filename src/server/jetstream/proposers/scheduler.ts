@@ -15,7 +15,8 @@ import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { asStream, type Channel, firingMark, schedulesOf, type StreamChannel } from "../../../streaming/mod.ts";
 import type { Timers } from "../../replica/mod.ts";
 import { commit, type StreamWrite } from "../../publish/mod.ts";
-import { type ScheduledMessage, scheduledMessage } from "./scheduled_message.ts";
+import { appliesTo, Feature } from "../../../protocol/features.ts";
+import { dueAfterStep, type ScheduledMessage, scheduledMessage } from "./scheduled_message.ts";
 import type { StreamDependencies } from "../api/streams.ts";
 
 const TIMER = "jetstream/schedules";
@@ -26,6 +27,8 @@ const BYTES_AT_ONCE = 512 * 1024;
 const INTERVAL_MIN: Millis = 1;
 /** The longest time between two rounds. Timers do not follow a step of the wall clock. */
 const INTERVAL_MAX: Millis = 1_000;
+/** A clock that is set back by more than this repeats the calendar times in between. */
+const SMALL_STEP: Nanos = 60_000_000_000n;
 const RETRY_INTERVAL: Millis = 250;
 /** The `restore` of release 1.4.0 appends at fixed sequences and has no final command, so a pause of this length ends it. */
 const RESTORE_PAUSE: Millis = 30_000;
@@ -51,6 +54,8 @@ export class Scheduler {
   readonly #waiting = new Set<string>();
   /** The last sequence of each stream that a restore has written last, and since when it has been unchanged. */
   readonly #restores = new WeakMap<Channel, { readonly last: Sequence; readonly since: Millis }>();
+  /** The offset of the clock for which each stream's due times hold, and the schedules that are yet to be computed for it. */
+  #computed = new WeakMap<Channel, { readonly offset: Nanos; readonly isSmall: boolean; readonly left: Sequence[] }>();
   #log: LimitedLog | undefined;
   #isLeading = false;
   #isRunning = false;
@@ -68,6 +73,7 @@ export class Scheduler {
   follow(): void {
     this.#isLeading = false;
     this.#waiting.clear();
+    this.#computed = new WeakMap();
     this.#deps.timers.cancel(TIMER);
     this.#timerAt = Infinity;
     this.#log?.close();
@@ -105,8 +111,9 @@ export class Scheduler {
     let delay = RETRY_INTERVAL;
     try {
       if (journal.mayServe) {
+        const hasMore = await this.#followSteps();
         await publisher.writes.run((write) => this.#round(write));
-        delay = this.#timeToNext();
+        delay = hasMore ? 0 : this.#timeToNext();
       }
     } catch (error) {
       // The next round or the next leader retries.
@@ -115,6 +122,32 @@ export class Scheduler {
       this.#isRunning = false;
     }
     if (this.#waiting.size > 0) this.#wakeAfter(delay);
+  }
+
+  /** Computes some due times again if the clock was set back. Returns whether more are left. */
+  async #followSteps(): Promise<boolean> {
+    const { machine, clock } = this.#deps;
+    const { offset, highest = offset } = clock.reading;
+    const now = millisOf(clock.wall());
+    let budget = SCHEDULES_AT_ONCE;
+    for (const name of [...this.#waiting]) {
+      if (this.#nextOf(name) === Infinity) continue;
+      const channel = asStream(machine.state.channels.get(name));
+      if (!appliesTo(machine, channel.stream, Feature.earlyFirings)) continue;
+      const schedules = schedulesOf(channel.stream);
+      // A new leader does not know which clock its predecessors had.
+      const known = this.#computed.get(channel) ?? { offset: highest, isSmall: true, left: [] };
+      const isSmall = known.offset - offset <= SMALL_STEP && (known.isSmall || known.left.length === 0);
+      const work = offset < known.offset ? { offset, isSmall, left: schedules.later(now) } : { ...known, offset };
+      this.#computed.set(channel, work);
+      for (let sequence; (sequence = work.left.pop()) !== undefined;) {
+        const due = await dueAfterStep(this.#deps, channel, sequence, { ...work, now }).catch(storeProblem);
+        if (typeof due === "number") schedules.bringForward(sequence, due);
+        else this.#postpone(channel, sequence, now, due.problem);
+        if (--budget === 0) return true;
+      }
+    }
+    return false;
   }
 
   #timeToNext(): Millis {
@@ -211,8 +244,8 @@ function storeProblem(error: unknown) {
 
 function publishOf({ channel, messages }: Firing, time: Nanos): Publish {
   const packer = new MessagePacker();
-  for (const { schedule, subject, payload, headersLength } of messages) {
-    packer.addPlain(subject, payload, 0, 0, 0, headersLength, payload.length, firingMark(schedule));
+  for (const { schedule, due, subject, payload, headersLength } of messages) {
+    packer.addPlain(subject, payload, 0, 0, 0, headersLength, payload.length, firingMark({ schedule, due }));
   }
   return { kind: "publish", channel: channel.name, time, messages: packer.packed(), conditional: true };
 }

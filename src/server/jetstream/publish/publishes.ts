@@ -23,7 +23,7 @@ import {
 } from "../../../protocol/operations/request_keys.ts";
 import { accountOfChannel } from "../../../protocol/jetstream/account_channels.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
-import { type Awaitable, millisFromNanos } from "../../../protocol/units.ts";
+import type { Awaitable } from "../../../protocol/units.ts";
 import {
   firstRefusalOfBatch,
   isIndexed,
@@ -320,7 +320,7 @@ export class StreamPublishes implements PlainReplies {
     if (problem === undefined || publisher.unstoredByChannel().has(channel.name)) return problem?.error;
     const prefix = new PublishBatch(0);
     prefix.addAtomic(channel.name, messages.slice(0, problem.index + 1));
-    return firstRefusalOfBatch(channel, prefix.packed(), problem.error, millisFromNanos(clock.wall()));
+    return firstRefusalOfBatch(this.#deps.machine.state, channel, prefix.packed(), problem.error, clock.wall());
   }
 
   /** Records the batch's first message as decided, so that the next leader cannot complete the batch. */

@@ -58,7 +58,7 @@ export function isContradictory(request: GetRequest): boolean {
 
 /** The first sequence that was stored at `time` or later. */
 export async function sequenceAt(deps: StreamDependencies, channel: StreamChannel, time: Nanos): Promise<Sequence> {
-  return Math.max(1, await messagesOf(deps, channel).sequenceAt(time, deps.clock.wall()));
+  return Math.max(1, await messagesOf(deps, channel).sequenceAt(time));
 }
 
 /** Calls `use` at most once. */

@@ -67,7 +67,10 @@ export function firstDifference(messages: MessageLog, committed: Committed): Awa
   return andThen(isNewer(messages, first, time), decide);
 }
 
-/** Whether `sequence` was evicted and `time` is later than any evicted message's, so the messages must differ. */
+/**
+ * Whether `sequence` was evicted and `time` is later than that of the first message left. The messages then differ, or the
+ * clock was set back. Either way the log has what is to be stored again.
+ */
 function isNewer(messages: MessageLog, sequence: Sequence, time: Nanos): Awaitable<boolean> {
   const { first, count, lastTimestamp } = messages;
   if (sequence >= first) return false;

@@ -48,58 +48,23 @@ export class EntryFinder {
     return entryOffset(this.words, this.at);
   }
 
-  /** Implements `MessageLog.sequenceAt` over `slices`. */
-  sequenceAt(
-    { first, last, count, lastTimestamp }: Pick<MessageLog, "first" | "last" | "count" | "lastTimestamp">,
+  /** Implements `MessageLog.searchFrom` over `slices`. */
+  searchFrom(
+    { first, last, count }: Pick<MessageLog, "first" | "last" | "count">,
     slices: readonly Slice[],
+    from: Sequence,
     timestamp: Nanos,
-    now?: Nanos,
   ): Sequence {
     if (last === 0) return 0;
     if (count === 0) return last + 1;
-    if (this.find(slices[0]!, first) && timestamp <= this.time) {
-      return now !== undefined && this.time > now ? this.#afterOlder(slices, first, timestamp) : first;
-    }
-    if (timestamp === lastTimestamp) return last;
-    if (timestamp > lastTimestamp) return last + 1;
-    const found = this.firstAfter(slices, first, timestamp - 1n);
-    if (found === undefined) return last + 1;
-    const slice = slices.findLast((each) => each.first <= found)!;
-    const isAhead = now !== undefined && this.find(slice, found) && this.time > now;
-    return isAhead ? this.#afterOlder(slices, first, timestamp) : found;
-  }
-
-  /** Returns the sequence after the last message that is older than `timestamp`. */
-  #afterOlder(slices: readonly Slice[], first: Sequence, timestamp: Nanos): Sequence {
-    for (const slice of slices.toReversed()) {
-      if (slice.liveCount === 0) continue;
-      const from = Math.max(slice.first, first);
-      const older = slice.ordered && slice.contiguous
-        ? this.#lastOlderOrdered(slice, from, timestamp)
-        : this.#lastOlder(slice, from, timestamp);
-      if (older !== undefined) return older + 1;
-    }
-    return first;
-  }
-
-  #lastOlderOrdered(slice: Slice, from: Sequence, timestamp: Nanos): Sequence | undefined {
-    if (slice.lastTime < timestamp) return slice.last;
-    const first = this.#searchOrdered(slice, from, timestamp - 1n);
-    return first > from ? first - 1 : undefined;
-  }
-
-  #lastOlder(slice: Slice, from: Sequence, timestamp: Nanos): Sequence | undefined {
-    let older: Sequence | undefined;
-    for (let sequence = from; this.find(slice, sequence); sequence = this.sequence + 1) {
-      if (this.time < timestamp) older = this.sequence;
-    }
-    return older;
+    if (from <= first && this.find(slices[0]!, first) && timestamp <= this.time) return first;
+    return this.firstAfter(slices, Math.max(from, first), timestamp - 1n) ?? last + 1;
   }
 
   /** The lowest sequence from `first` on whose time is above `time`; `undefined` if there is none. */
   firstAfter(slices: readonly Slice[], first: Sequence, time: Nanos): Sequence | undefined {
     for (const slice of slices) {
-      if (slice.latest <= time || slice.liveCount === 0) continue;
+      if (slice.latest <= time || slice.liveCount === 0 || slice.last < first) continue;
       const from = Math.max(slice.first, first);
       const found = slice.ordered ? this.#searchOrdered(slice, from, time) : this.#searchAll(slice, from, time);
       if (found !== undefined) return found;

@@ -320,8 +320,12 @@ export class FileMessageLog implements MessageLog {
     return true;
   }
 
-  sequenceAt(timestamp: Nanos, now?: Nanos): Sequence {
-    return this.#entries.sequenceAt(this.#held, this.#held.slices, timestamp, now);
+  sequenceAt(timestamp: Nanos): Sequence {
+    return this.searchFrom(0, timestamp);
+  }
+
+  searchFrom(from: Sequence, timestamp: Nanos): Sequence {
+    return this.#entries.searchFrom(this.#held, this.#held.slices, from, timestamp);
   }
 
   forgetAfter(sequence: Sequence): Awaitable<void> {
