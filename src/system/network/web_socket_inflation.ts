@@ -5,7 +5,7 @@
 import type { Duplex } from "node:stream";
 import type { Millis } from "../../protocol/units.ts";
 import type { Intake } from "./web_socket_intake.ts";
-import { type DeflateExtension } from "./web_socket_library.ts";
+import type { DeflateExtension } from "./web_socket_library.ts";
 
 /** The most that a message inflates to while its connection is watched. A login with the largest will fits. */
 const MAX_WATCHED_MESSAGE = 128 * 1024;

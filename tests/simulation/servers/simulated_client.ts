@@ -63,7 +63,8 @@ export class Forgotten extends Error {
 }
 
 /** What a client needs of its connection. */
-export interface ClientBus extends Pick<MessageBus, "subscribe" | "publish" | "publishRequest" | "close"> {
+export interface ClientBus extends Pick<MessageBus, "subscribe" | "publish" | "close"> {
+  publishRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array): boolean;
   request(subject: string, payload: Uint8Array, timeout: number): ReturnType<MessageBus["request"]>;
 }
 

@@ -1,9 +1,14 @@
 /** The PostgreSQL package parses its input in an event handler, where the error for a damaged reply would end the process. */
-import type { Duplex } from "node:stream";
+
+interface Socket {
+  readonly destroyed: boolean;
+  emit(event: string, ...values: unknown[]): boolean;
+  destroy(error: Error): void;
+}
 
 /** The private part of the package's client that reads from a socket, with or without TLS. */
 interface Reading {
-  readonly connection: { attachListeners(stream: Duplex): void };
+  readonly connection: { attachListeners(stream: Socket): void };
 }
 
 /** Returns a client whose connection fails with that error instead. */
@@ -17,9 +22,9 @@ export function containingInputErrors<T>(Client: T): T {
   } as T;
 }
 
-function contained(stream: Duplex): Duplex {
+function contained(stream: Socket): Socket {
   const emit = stream.emit.bind(stream);
-  stream.emit = (event: string | symbol, ...values: unknown[]) => {
+  stream.emit = (event, ...values) => {
     if (event !== "data") return emit(event, ...values);
     try {
       return !stream.destroyed && emit(event, ...values);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { sendWithAddedHeaders } from "./added_headers.ts";
+import { PUBLISH } from "../../../protocol/provenance.ts";
 
 const encode = (text: string) => new TextEncoder().encode(text);
 
@@ -9,7 +10,7 @@ function sent(headers: string, lines: string, data: string): string[] {
     for (const i of [0, 1]) parts.push(new TextDecoder().decode(payload.subarray(at[i], at[i + 1])));
     return true;
   };
-  sendWithAddedHeaders({ publishAs }, encode("to"), encode(headers), lines, encode(data));
+  sendWithAddedHeaders({ publishAs }, encode("to"), encode(headers), lines, encode(data), PUBLISH);
   return parts;
 }
 
