@@ -41,7 +41,8 @@ Deno.test("a message inflates whole, whatever another connection sends between i
 Deno.test("each compressed message stands alone, and fits the window that the client has asked for", async () => {
   await fc.assert(
     fc.asyncProperty(messages, fc.constantFrom(9, 15), async (message, windowBits) => {
-      const compressed = await connection(0, { server_max_window_bits: windowBits }).deflate(message);
+      const { deflate } = connection(0, { server_max_window_bits: windowBits });
+      const [, compressed] = [await deflate(message), await deflate(message)];
       const input = Buffer.concat([compressed, Uint8Array.of(0, 0, 0xff, 0xff)]);
       assert.deepEqual(inflateRawSync(input, { ...FLUSHED, windowBits, chunkSize: 64 }), message);
     }),
