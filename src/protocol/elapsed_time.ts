@@ -13,7 +13,7 @@ export interface TimeRecord {
   readonly elapsed: Nanos;
   /** The wall time less the elapsed time. */
   readonly offset: Nanos;
-  /** The elapsed time at which `offset` last changed; 0 if it never has. */
+  /** The elapsed time at which `offset` or `behindSince` last changed; 0 if neither has. */
   readonly since: Nanos;
   /** The greatest offset that a set clock has had; `undefined` if no clock was ever set. */
   readonly highest: Nanos | undefined;
@@ -107,6 +107,12 @@ export function resumed(record: TimeRecord, wall: Nanos): TimeRecord {
     delays.splice(0, 2, { from: a.from, to: b.to, by: a.by > b.by ? a.by : b.by });
   }
   return { ...record, elapsed, behindSince: undefined, delays };
+}
+
+/** Returns the `since` of a reading that follows the record `before`. Every channel needs a new mark when it changes. */
+export function sinceOf(before: TimeRecord | undefined, reading: Omit<TimeRecord, "since">): Nanos {
+  const isSame = reading.offset === (before?.offset ?? 0n) && reading.behindSince === before?.behindSince;
+  return isSame ? before?.since ?? 0n : reading.elapsed;
 }
 
 /** Whether two readings differ only in when and by whom they were taken. */

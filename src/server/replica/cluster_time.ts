@@ -10,7 +10,15 @@ import type { Journal } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { assert } from "../../protocol/assert.ts";
 import { ClockSteps, EARLIEST_NOW } from "../../protocol/clock_steps.ts";
-import { Ages, ANY_TIME, resumed, STEP_MIN, type TimeMark, type TimeRecord } from "../../protocol/elapsed_time.ts";
+import {
+  Ages,
+  ANY_TIME,
+  resumed,
+  sinceOf,
+  STEP_MIN,
+  type TimeMark,
+  type TimeRecord,
+} from "../../protocol/elapsed_time.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 
 const SECOND: Nanos = 1_000_000_000n;
@@ -79,13 +87,14 @@ export class ClusterTime implements ClusterClock {
     const [record, elapsed] = [this.#resumed, this.#elapsed];
     const offset = record === undefined ? wall - elapsed : this.#offset;
     const highest = this.#isSet ? max(offset, record?.highest ?? offset) : record?.highest;
-    const since = offset === (record?.offset ?? 0n) ? record?.since ?? 0n : elapsed;
-    const isBehind = highest !== undefined && offset < highest - STEP_MIN;
-    return {
-      ...{ elapsed, offset, since, highest, author: this.#deps.author, steps: this.#stepsInForce.closed() },
+    // An unset clock is replaced by one that can look right.
+    const isBehind = highest !== undefined && (!this.#isSet || offset < highest - STEP_MIN);
+    const reading = {
+      ...{ elapsed, offset, highest, author: this.#deps.author, steps: this.#stepsInForce.closed() },
       behindSince: isBehind ? record?.behindSince : undefined,
       delays: record?.delays ?? [],
     };
+    return { ...reading, since: sinceOf(this.#record, reading) };
   }
 
   get report(): TimeReport {

@@ -12,6 +12,8 @@ import type { Consumer, QueueGroup } from "./state.ts";
 
 export interface AckState {
   readonly floor?: PinnedAckFloor;
+  /** Wall time. A start whose clock is behind it counts no downtime. Absent before release 1.7.0. */
+  readonly writtenAt?: Millis;
   /** `dueAt` is wall time. The redelivery count tells whether the message was delivered again since. */
   readonly pending: readonly (readonly [sequence: Sequence, number: number, redeliveries: number, dueAt: Millis])[];
 }
@@ -39,7 +41,8 @@ export function checkpointAckState(context: Context, consumer: Consumer, time: C
       Math.round(deadline + offset),
     ] as const
   );
-  storeAckState(context, consumer, { ...(ackFloor && { floor: ackFloor }), pending: [...pending] });
+  const writtenAt = sub.pending.size === 0 ? {} : { writtenAt: Math.floor(millisFromNanos(time.wall)) };
+  storeAckState(context, consumer, { ...(ackFloor && { floor: ackFloor }), ...writtenAt, pending: [...pending] });
 }
 
 export function storeAckState(context: Context, { sub, group }: Consumer, state: AckState): void {
@@ -58,9 +61,10 @@ export function storedDeadlines(
   { now, wall }: ClockReading,
 ): Map<Sequence, Millis> {
   const deadlines = new Map<Sequence, Millis>();
+  const time = Math.max(millisFromNanos(wall), storedAckState?.writtenAt ?? 0);
   for (const [sequence, , redeliveries, dueAt] of storedAckState?.pending ?? []) {
     if (redeliveries !== (group.redeliveries.get(sequence) ?? 0)) continue;
-    deadlines.set(sequence, now + dueAt - millisFromNanos(wall));
+    deadlines.set(sequence, now + dueAt - time);
   }
   return deadlines;
 }

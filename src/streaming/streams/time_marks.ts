@@ -5,6 +5,7 @@ import {
   decodeTimeRecord,
   encodeTimeMarks,
   MARK_KEY_PREFIX,
+  sinceOf,
   type TimeMark,
 } from "../../protocol/elapsed_time.ts";
 import { Text } from "../../protocol/errors.ts";
@@ -23,11 +24,10 @@ export function setTime({ state }: Context, operation: SetTime): Outcome {
   const [before, record] = [state.time, decodeTimeRecord(operation.record)];
   if (record === undefined) return refused("the record of the time is invalid");
   const elapsed = before !== undefined && before.elapsed > record.elapsed ? before.elapsed : record.elapsed;
-  const since = record.offset === (before?.offset ?? 0n) ? before?.since ?? 0n : record.elapsed;
   const highest = before?.highest !== undefined && before.highest > (record.highest ?? before.highest - 1n)
     ? before.highest
     : record.highest;
-  state.time = { ...record, elapsed, since, highest };
+  state.time = { ...record, elapsed, since: sinceOf(before, record), highest };
   return { kind: "done" };
 }
 

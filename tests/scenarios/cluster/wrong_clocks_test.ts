@@ -462,3 +462,30 @@ for (const error of [DAY, -DAY]) {
     await checkLifetimes(site);
   });
 }
+
+siteTest("downtime before a start in 1970 ages nothing later, although the timestamps go on", {}, async (site) => {
+  const nats = await site.leader!.nats();
+  await nats.api("STREAM.CREATE.channel", { name: "channel", ...STREAMS.channel });
+  await publish(site.leader!, "channel");
+  await reboot(site, to1970(site), 2 * LIFETIME * 1_000);
+  await begin(site);
+  await reboot(site, 0);
+  await checkLifetimes(site);
+});
+
+siteTest("a start with a clock that is behind prolongs no ack wait", {}, async (site) => {
+  const pull = async () => {
+    const nats = await site.leader!.nats();
+    await nats.subscribe("inbox");
+    await nats.publish("$JS.API.CONSUMER.MSG.NEXT.jobs.c", `{"batch":1,"expires":20000000000}`, { reply: "inbox" });
+    return (await nats.next()).payload;
+  };
+  const nats = await site.leader!.nats();
+  await nats.api("STREAM.CREATE.jobs", { name: "jobs", subjects: ["jobs"] });
+  const config = { durable_name: "c", ack_policy: "explicit", ack_wait: 10e9 };
+  await nats.api("CONSUMER.CREATE.jobs.c", { stream_name: "jobs", config });
+  await publish(site.leader!, "jobs");
+  assert.equal(await pull(), "x");
+  await reboot(site, -60 * DAY);
+  assert.equal(await pull(), "x");
+});
