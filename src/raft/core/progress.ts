@@ -112,6 +112,7 @@ export class Progress {
 
   /** Whether its disk could fill up before the leader next reviews its room. */
   get isTight(): boolean {
+    if (!this.hasReportedRoom && this.reportedDisk === "low") return true;
     return (this.room?.bytes ?? Infinity) < TIGHT_WINDOWS * this.#limits.windowBytes;
   }
 

@@ -30,8 +30,8 @@ function sendOne(state: NodeState, peer: Progress): boolean {
     announce(state, peer);
     return false;
   }
-  // A backlog could take the space that a nearly full member needs for a compaction.
-  const isHeld = peer.isSpared || (peer.isTight && peer.next <= log.commit && !peer.isReviewed);
+  // Entries could take the space that a nearly full member needs for a compaction.
+  const isHeld = peer.isSpared || (peer.isTight && !peer.isReviewed);
   if (isHeld && peer.state === "replicate") return false;
   if (isHeld || peer.next > log.lastIndex) {
     sendAppend(state, peer, prevTerm, []);

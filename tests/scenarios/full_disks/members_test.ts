@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import "../../../src/server/admin/mod.ts";
 import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
-import { DISK, diskTest, DiskUser, MAX_PAYLOAD } from "./disk_user.ts";
+import { DISK, diskTest, DiskUser, MAX_PAYLOAD, PAYLOAD } from "./disk_user.ts";
 
 /** Publishing goes on without a large node only if the small one has caught up. */
 async function expectWhole(user: DiskUser, small: SiteNode): Promise<void> {
@@ -169,3 +169,19 @@ diskTest(
     assert.ok(await user.count("S") <= stored + 2);
   },
 );
+
+diskTest("a small leader that hands over in a burst keeps its reserve", [4 * DISK, 4 * DISK, DISK], async (user) => {
+  const { site } = user;
+  const [small, { delay }] = [site.nodes[2]!, site.net];
+  await user.createStream("S");
+  await user.api("STREAM.LEADER.STEPDOWN.S", { placement: { preferred: "c" } });
+  await user.soon("the transfer", () => small.leads);
+  while (small.log.count(/almost full/) === 0) await user.publish("S.a");
+  site.net.delay = (from, to) => from === "c" ? 20 : delay(from, to);
+  const publishes = [];
+  for (let i = 0; i < 100; i++, await site.sleep(2)) publishes.push(user.request("S.a", PAYLOAD));
+  await Promise.all(publishes);
+  await site.sleep(1_000);
+  assert.ok(!small.leads && await user.count("S") > 1.2 * DISK / MAX_PAYLOAD);
+  assert.ok(small.files.tree("/data/streaming/.reserve")[0]!.size > 2 * MAX_PAYLOAD);
+});
