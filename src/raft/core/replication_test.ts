@@ -137,3 +137,18 @@ Deno.test("a leader keeps what a live follower still needs, within twice the tra
   a.perform();
   assert.equal(a.raft.status().baseIndex, a.raft.status().lastIndex - 5);
 });
+
+Deno.test("a nearly full member gets no entries until the leader has reviewed its room", () => {
+  const [a, b, c] = form(["a", "b", "c"]) as [Node, Node, Node];
+  c.raft.setRoom({ bytes: 1_000, margin: 100, index: 2 });
+  a.tick(2);
+  settle(a, b, c);
+  a.raft.propose("operations", [bytes(1)]);
+  a.perform();
+  const receivers = () => a.appends().filter(({ entries }) => entries.length > 0).map(({ to }) => to);
+  assert.deepEqual(receivers(), ["b"]);
+  a.raft.spare([]);
+  a.raft.propose("operations", [bytes(1)]);
+  a.perform();
+  assert.deepEqual(receivers(), ["b", "c"]);
+});

@@ -10,7 +10,7 @@ import type { Checksum } from "./format/mod.ts";
 import type { ReadCacheBudget } from "./read_cache_budget.ts";
 import type { ExpiredUpTo } from "../../protocol/elapsed_time.ts";
 import type { DiskBudget } from "../../protocol/disk_budget.ts";
-import type { Nanos, Offset } from "../../protocol/units.ts";
+import type { Millis, Nanos, Offset } from "../../protocol/units.ts";
 import type { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";
 import type { WriteAheadLog } from "./wal/mod.ts";
 import type { FileStoreOptions } from "./file_store_options.ts";
@@ -40,6 +40,8 @@ export interface FileContext {
   readonly unflushed: Set<{ readonly unflushed: Offset; readonly makesFiles: boolean }>;
   /** The disk was almost full at its last measurement, so files are not preallocated. */
   isLowOnSpace: boolean;
+  /** When a flushed log last got a message. */
+  writtenAt: Millis;
   /** No slice has more bytes. */
   largestSlice: number;
   /** Provides the space for the steps that free space: see `space_reserve.ts`. */

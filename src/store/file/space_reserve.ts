@@ -26,8 +26,8 @@ import { ReserveFiles } from "./reserve_files.ts";
 const RETRY_DELAY: Millis = 5_000;
 /** Admission relies on a measurement for this long, unless the space is low. */
 const MEASUREMENT_LIFETIME: Millis = 100;
-/** Slices come and go, so a reserve that is too large stays for this long. That spares a flash disk its rewriting. */
-const SURPLUS_LIFETIME: Millis = 600_000;
+/** Slices come and go, so a reserve that is too large stays until writes pause, or this long. That spares flash. */
+const SURPLUS_LIFETIME: Millis = 600_000, IDLE_TIME: Millis = 3_000;
 /** A shortage is over once the room has been this many margins for this long, so that it is logged once. */
 const RECOVERED_MARGINS = 4, RECOVERED_TIME: Millis = 10_000;
 /** What a write may need beyond its bytes, for whole blocks. */
@@ -115,8 +115,9 @@ export class FileReserve implements SpaceReserve {
   restore(): StoreFailed | undefined {
     const [now, held] = [this.#context.ports.clock.now(), this.#held];
     if (now >= this.#measuredAt + MEASUREMENT_LIFETIME) this.room();
+    const { isLowOnSpace, writtenAt } = this.#context;
     if (held.bytes <= this.#size) this.#neededAt = now;
-    else if (this.#context.isLowOnSpace || now >= (this.#neededAt ??= now) + SURPLUS_LIFETIME) {
+    else if (isLowOnSpace || now >= Math.min(writtenAt + IDLE_TIME, (this.#neededAt ??= now) + SURPLUS_LIFETIME)) {
       held.releaseBytes(held.bytes - this.#size);
       this.room();
     }

@@ -63,6 +63,15 @@ Deno.test("a full disk compacts slices of any size, after every class of write h
   }
 });
 
+Deno.test("small slices are merged in groups that fit into what is left of the reserve", async () => {
+  const { place, store, messages } = await upgraded(20 * KIB);
+  while (heldOn(place) > 100 * KIB) takeAll(place), store.reserve!.spend(FULL);
+  takeAll(place);
+  place.files.fileLimit = Infinity;
+  assert.equal(await messages.compact!({ isLive: (sequence) => sequence % 2 === 0, pause }), true);
+  await store.close();
+});
+
 Deno.test("a failed write releases only a part of the reserve, and publishes wait until that is restored", async () => {
   const { place, store } = await upgraded(500 * KIB);
   const [reserve, whole] = [store.reserve!, heldOn(place)];
@@ -79,7 +88,7 @@ Deno.test("a failed write releases only a part of the reserve, and publishes wai
   await store.close();
 });
 
-Deno.test("the reserve follows the largest slice and the snapshot, and shrinks only after ten minutes", async () => {
+Deno.test("the reserve follows the largest slice and the snapshot, and shrinks when writes pause", async () => {
   const { place, store, messages } = await upgraded(50 * KIB);
   const maintained = async (time: number) => {
     await place.clock.advance(time);
@@ -97,7 +106,7 @@ Deno.test("the reserve follows the largest slice and the snapshot, and shrinks o
   assert.equal(await maintained(1_000), 230);
   store.reserve!.keepFree!(0);
   assert.equal(await maintained(1_000), 230);
-  assert.equal(await maintained(600_000), 130);
+  assert.equal(await maintained(1_000), 130);
   await store.close();
 });
 

@@ -45,6 +45,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     budget,
     unflushed: new Set(),
     isLowOnSpace: false,
+    writtenAt: ports.clock.now(),
     largestSlice: 0,
     reserve: { available: Infinity, lend: (_, step) => step(), makeFree: () => false, spend: () => false },
     tick: ports.clock.wall(),

@@ -178,6 +178,8 @@ diskTest("a small leader that hands over in a burst keeps its reserve", [4 * DIS
   await user.soon("the transfer", () => small.leads);
   while (small.log.count(/almost full/) === 0) await user.publish("S.a");
   site.net.delay = (from, to) => from === "c" ? 20 : delay(from, to);
+  // The burst stays uncommitted until the small node has replied to its successor.
+  for (const { files } of site.followers) files.onSync = (done) => void site.sleep(100).then(done);
   const publishes = [];
   for (let i = 0; i < 100; i++, await site.sleep(2)) publishes.push(user.request("S.a", PAYLOAD));
   await Promise.all(publishes);

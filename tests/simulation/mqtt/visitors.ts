@@ -36,10 +36,10 @@ export class Visitors {
     if (wire.isEnded) return;
     const [since, resets] = [sim.clock.now(), sim.resets];
     const ended = wire.disconnect();
-    // Many clients do not wait. Their node then needs some time to tell the broker.
+    // Many clients do not wait. Their node then needs some time to tell the broker, and the broker a quorum.
     if (sim.random.chance(0.5)) {
       wire.drop();
-      await sim.sleep(CLOSE_MS);
+      await sim.sleep(4 * CLOSE_MS);
     }
     await ended;
     const isConfirmed = server !== undefined && node.server === server && sim.resets === resets &&

@@ -64,6 +64,7 @@ export class LogFlusher implements Flushable {
     if (this.dirty) return;
     this.dirty = true;
     this.#log.context.writer.dirty.messages++;
+    this.#log.context.writtenAt = this.#log.context.ports.clock.now();
     this.#log.context.unflushed.add(this);
   }
 
