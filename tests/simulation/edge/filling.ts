@@ -224,7 +224,7 @@ export class Filling {
   }
 }
 
-/** `lines` are what one process has logged during one episode. Each handover is an event of its own. */
+/** `lines` are what one process has logged during one episode. Each handover and each installation is an event of its own. */
 function checkLoggedOnce(lines: readonly string[]): void {
   const ended = lines.findLastIndex((line) => line.includes("enough free space again"));
   const aboutSpace = lines.slice(ended + 1).filter((line) =>

@@ -26,7 +26,7 @@ for (const [role, isDisturbed] of [["follower", false], ["leader", false], ["lea
       });
       const tooLate: string[] = [];
       // No DISCONNECT may cross the close of its connection.
-      await sim.sleep(5);
+      await sim.sleep(7.25);
       for (const [i, device] of devices.entries()) {
         if (device.isEnded) tooLate.push(`will d${i}`);
         else void device.disconnect();
