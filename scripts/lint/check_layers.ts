@@ -24,12 +24,13 @@ const belowServer = ["src/ports/", "src/protocol/", "src/streaming/"];
 /** Each folder of the server, followed by the lower folders that it may import. */
 const serverLayers = [
   ["replica"],
-  ["publish", "replica"],
+  ["memory"],
+  ["publish", "memory", "replica"],
   ["stan", "publish", "replica"],
   ["failover", "stan", "publish", "replica"],
   ["admin", "stan", "publish", "replica"],
-  ["jetstream", "failover", "stan", "publish", "replica"],
-  ["mqtt", "jetstream", "publish", "replica"],
+  ["jetstream", "failover", "stan", "publish", "memory", "replica"],
+  ["mqtt", "jetstream", "publish", "memory", "replica"],
   ["modes"],
   ["monitoring"],
 ].map(([folder, ...lower]) => ({
@@ -82,7 +83,12 @@ const layers: readonly Layer[] = [
   },
   {
     place: "src/server/recovery/",
-    mayImport: [...belowServer, "src/server/replica/mod.ts", "src/server/server_dependencies.ts"],
+    mayImport: [
+      ...belowServer,
+      "src/server/replica/mod.ts",
+      "src/server/memory/mod.ts",
+      "src/server/server_dependencies.ts",
+    ],
     remedy: "recovery runs before requests are served, and uses only the replica",
   },
   ...serverLayers,

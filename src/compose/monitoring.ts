@@ -241,6 +241,7 @@ export class Monitoring {
       },
       hasLogin: streaming.pageLogin,
       memory: this.#host.system.usage?.(),
+      memoryBudget: () => server?.memory,
       addresses: () => this.#addresses(),
     };
   }

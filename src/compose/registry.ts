@@ -22,6 +22,7 @@ import type { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
 import type { MqttHost } from "../ports/mqtt.ts";
+import type { MemoryBudget } from "../protocol/memory_budget.ts";
 
 /** The system services that a server uses. */
 export interface System {
@@ -39,6 +40,8 @@ export interface System {
     readonly cores: number;
     readonly cpu: number;
   };
+  /** What the parts of one server share. `serve` derives it from {@link usage}. */
+  readonly memory?: MemoryBudget;
   /** Collects garbage at once if memory is short. `ifGrown`: only if it has grown since the last time. */
   readonly reclaimMemory?: (ifGrown?: boolean) => void;
   /** Returns the host name, or the empty string if it is unavailable. */

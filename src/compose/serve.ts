@@ -13,12 +13,15 @@ import type { Host, RunningServer } from "./running_server.ts";
 import { storeWarnings } from "./store_warnings.ts";
 import { type Plugins, pluginsOf, type ProcessScope, StreamingHost } from "./streaming_host.ts";
 import { watchCertificates } from "./wiring/nats/certificate_warnings.ts";
+import { MemoryBudget } from "../protocol/memory_budget.ts";
 
 export { VERSION };
 export type { Host, RunningServer };
 
 /** Starts a server. Rejects with StartFailed, StoreFailed or NetworkFailed after undoing what was started. */
-export async function serve(options: Options, host: Host): Promise<RunningServer> {
+export async function serve(options: Options, given: Host): Promise<RunningServer> {
+  const memory = new MemoryBudget(given.system.usage?.().memoryLimit, options.streaming.cluster.clustered);
+  const host: Host = Object.create(given, { system: { value: { ...given.system, memory }, enumerable: true } });
   const plugins = await pluginsOf(options, host);
   const serving = new Serving(options, host, plugins);
   try {

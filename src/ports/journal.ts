@@ -17,6 +17,7 @@ export type {
   MemberChange,
   Role,
 } from "./cluster_control.ts";
+import type { MemoryReport } from "../protocol/memory_budget.ts";
 export type { HealthProblems, Lack, MessageSink, MessageSource, Replica, StandaloneReplica } from "./replica.ts";
 
 /** What every journal does. */
@@ -40,6 +41,9 @@ export interface BaseJournal {
 
   /** Whether the disks of a cluster admit messages of this size now. Absent on a standalone server, whose store tells. */
   hasSpaceFor?(bytes: number): boolean;
+
+  /** On a cluster's leader: the memory that the other members have last reported, by node id. */
+  memberMemory?(): ReadonlyMap<string, MemoryReport> | undefined;
 
   /** Schedules a report to the followers, which reads the subscription's state when it is sent. */
   report(subscription: ReportedSubscription, news: DeliveryNews): void;

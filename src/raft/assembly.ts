@@ -211,6 +211,7 @@ function makeNode(context: AssemblyContext, summary: LogSummary, snapshotter: ()
     ...{ options, directory, summary, transport, clock, random, log },
     founders: directory.member.founders,
     storeReserve: context.replica.reserve,
+    memory: context.replica.memory,
     newIdentity: drawIdentity(Number(clock.wall() / 1_000_000n), (bytes) => random.fill(bytes)),
     events: {
       role: (change) => events.roleChange(change),

@@ -33,6 +33,7 @@ import { HeldProposals } from "./held_proposals.ts";
 import { type CheckedOptions, checkOptions, type RaftOptions } from "./raft_options.ts";
 import type { RaftPorts } from "./ports.ts";
 import { describe, type RaftJournalStatus } from "./status.ts";
+import type { MemoryReport } from "../protocol/memory_budget.ts";
 
 /**
  * Validates the options and opens the Raft directory, which determines the node id. Nothing uses the network before
@@ -126,6 +127,10 @@ export class RaftJournal implements ClusterJournal {
 
   hasSpaceFor(bytes: number): boolean {
     return this.#cluster.space?.refusalOf({ kind: "message", bytes }) === undefined;
+  }
+
+  memberMemory(): ReadonlyMap<string, MemoryReport> | undefined {
+    return this.#cluster.space?.memberMemory;
   }
 
   commitReplies(keys: readonly RequestKey[]): Promise<void> {

@@ -20,6 +20,11 @@ import type { ServerDependencies } from "./server_dependencies.ts";
 import { HealthMonitor, type Place } from "./health_monitor.ts";
 import { UserBus } from "./user_bus.ts";
 import type { Broker } from "./mqtt/mod.ts";
+import { MemoryBudget } from "../protocol/memory_budget.ts";
+import { admitCommits, MemoryAdmission, memoryWarnings } from "./memory/mod.ts";
+
+/** What a publish in flight is taken to add to an index: a new key. */
+const UNSTORED_MESSAGE_BYTES = 110;
 
 /** The components that exist before assembly. */
 export interface Core {
@@ -51,6 +56,7 @@ export interface Assembled {
   readonly reader: MessageReader;
   readonly refusals: LimitedLog;
   readonly health: HealthMonitor;
+  readonly memory: MemoryAdmission;
 }
 
 export function assemble(deps: ServerDependencies & { readonly clock: ClusterClock }, core: Core): Assembled {
@@ -61,16 +67,25 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const { clustered } = settings;
   const { machine, recorder, journal, timers, info, nuid } = core;
   const earlyRequests = partitions === undefined ? undefined : new EarlyRequests(clock);
-  const outbound = new Outbound({ bus, journal, recorder, timers, clock, log });
+  const delivered = (count: number) => memory.delivered(count);
+  const outbound = new Outbound({ bus, journal, recorder, timers, clock, log, delivered });
+  const { memory: budget = new MemoryBudget() } = deps;
+  const memory: MemoryAdmission = new MemoryAdmission({ budget, machine, journal, outbound, clock, ...settings });
+  admitCommits(journal, { machine, stored: recorder.channels, memory });
   const reader = new MessageReader({ machine, recorder, journal, losses: core.losses, clock, log });
   const common = {
     ...{ machine, recorder, reader, journal, outbound, bus },
-    ...{ clock, log, refusals, info, earlyRequests, clustered },
+    ...{ clock, log, refusals, info, earlyRequests, clustered, memory },
   };
   const publisher = new Publisher({
     ...common,
     batchMessages: settings.batchMessages,
     budget: settings.buffers?.publishes,
+  });
+  memory.include((sums) => {
+    sums.indexes += UNSTORED_MESSAGE_BYTES * publisher.unstoredCount;
+    if (!memory.holdsMessages) return;
+    for (const { messages } of recorder.channels.values()) sums.messages += messages.bytes;
   });
   const deliverer = new Deliverer({ ...common, timers, readBytes: settings.buffers?.deliveries });
   const sessions = new Sessions({ ...common, publisher, heartbeatTimeout: settings.heartbeatTimeout });
@@ -104,6 +119,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     withdraw: buffers?.withdrawPublishes,
   });
   const mqtt = jetstream && deps.mqtt?.({ ...common, publisher, ready: jetstream.ready });
+  if (mqtt !== undefined) memory.include((sums) => void (sums.sessions += mqtt.memory));
   const { administration: load } = deps;
   // A second loader would delete the streams that the first one is loading.
   let detached: Promise<(account: string) => StreamLoader> | undefined;
@@ -149,10 +165,11 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const health = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
+    memoryWarnings: () => memoryWarnings(budget, machine.state),
     leaves: deps.leaves,
     processWarnings: deps.processWarnings,
   });
-  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits };
+  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, memory: budget };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
   const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published, recent: buffers?.recent });
   return {
@@ -167,6 +184,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     reader,
     refusals,
     health,
+    memory,
   };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Detects this server's health problems: a store that rejects writes, low disk space, a lost hub, and messages that were removed before
+ * Detects this server's health problems: a store that rejects writes, low disk space or memory, a lost hub, and messages that were removed before
  * delivery to a durable. The checks run periodically, so they also work while no client publishes.
  */
 import { type Clock, sleep } from "../ports/clock.ts";
@@ -31,6 +31,7 @@ export interface HealthDependencies {
   readonly clock: Clock;
   /** Empty on a standalone server. */
   readonly nodeId: string;
+  readonly memoryWarnings?: () => readonly string[];
   readonly places: () => readonly Place[];
   readonly leaves?: (() => LeafLinks | undefined) | undefined;
   readonly processWarnings?: ((isLeading: boolean) => readonly string[]) | undefined;
@@ -116,7 +117,8 @@ export class HealthMonitor {
       ...dropText(leaves, clock.now()),
       ...sharedDomains(leaves.connections(), machine.state),
     ];
-    const own = [...low, ...links, ...this.#deps.processWarnings?.(machine.leading) ?? []];
+    const memory = this.#deps.memoryWarnings?.() ?? [];
+    const own = [...low, ...memory, ...links, ...this.#deps.processWarnings?.(machine.leading) ?? []];
     const warnings = [...own.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };
     // Followers refuse no publishes.

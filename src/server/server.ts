@@ -32,6 +32,8 @@ import type { HealthMonitor } from "./health_monitor.ts";
 import { initialState, newestTimestamp, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
 import type { Broker } from "./mqtt/mod.ts";
 import { messageOf } from "../protocol/errors.ts";
+import type { MemoryBudget } from "../protocol/memory_budget.ts";
+import { forgetExpiredIds, shortageText } from "./memory/mod.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -52,6 +54,7 @@ export class StreamingServer {
   readonly #deps: ServerDependencies;
   readonly #parts: Assembled;
   readonly #housekeeping: Timers;
+  #isShortOfMemory = false;
   readonly #losses: Losses;
   readonly #time: ClusterTime;
   #info: ServerInfo;
@@ -186,6 +189,12 @@ export class StreamingServer {
   }
 
   /** This server's health problems and disk space. */
+  /** The memory budget, with the state as it is now. */
+  get memory(): { readonly budget: MemoryBudget; readonly refused: number } {
+    this.#parts.memory.budget.refresh();
+    return this.#parts.memory;
+  }
+
   get health(): Pick<HealthMonitor, "present" | "places" | "pingHubs"> {
     return this.#parts.health;
   }
@@ -281,6 +290,17 @@ export class StreamingServer {
     });
   }
 
+  #maintainMemory(): void {
+    const { memory } = this.#parts;
+    memory.maintain();
+    const wasShort = this.#isShortOfMemory;
+    this.#isShortOfMemory = memory.budget.isShort;
+    if (this.#isShortOfMemory && !wasShort) {
+      this.#parts.refusals.error(() => shortageText(memory.budget, this.machine.state));
+    }
+    if (memory.isShort && this.journal.mayServe) void forgetExpiredIds(this.journal, this.machine.state, this.#time);
+  }
+
   #maintainLater(): void {
     const { clock, store } = this.#deps;
     this.#housekeeping.set("store/maintain", clock.now() + MAINTENANCE_INTERVAL, async () => {
@@ -293,6 +313,7 @@ export class StreamingServer {
         this.reader.maintain(clock.now());
         this.#parts.replica.maintain();
         this.publisher.maintain();
+        this.#maintainMemory();
         this.#parts.buffers?.maintain();
         this.#parts.jetstream?.maintain();
         this.mqtt?.maintain();

@@ -19,6 +19,7 @@ import type { Diagnosis, DiagnosisScope } from "../protocol/monitoring/diagnosis
 import type { Refusal } from "../protocol/operations/outcomes.ts";
 import type { Broker, BrokerDependencies } from "./mqtt/mod.ts";
 import type { FailoverModule } from "./failover/mod.ts";
+import type { MemoryBudget } from "../protocol/memory_budget.ts";
 
 export interface ServerSettings extends MachineSettings {
   readonly clusterId: string;
@@ -28,6 +29,8 @@ export interface ServerSettings extends MachineSettings {
   readonly batchMessages: number;
   /** The memory limits for data in flight. The default suits hosts with ample memory. */
   readonly buffers?: BufferSizes;
+  /** Whether the store keeps messages in memory. */
+  readonly holdsMessages?: boolean;
   readonly limits: Pick<SetLimits, "maxChannels" | "channels">;
 }
 
@@ -36,6 +39,8 @@ export interface ServerDependencies {
   readonly settings: ServerSettings;
   readonly store: Store;
   readonly bus: MessageBus;
+  /** Shared with the embedded NATS server. Absent: there is no limit. */
+  readonly memory?: MemoryBudget | undefined;
   /** With partitioning, the channels that this server owns. */
   readonly partitions?: Partitions;
   /** Required in a cluster. */

@@ -86,6 +86,7 @@ import { applyOperation } from "./apply.ts";
 import { needsPreparation, prepare } from "./preparation.ts";
 import { Replay } from "./recovery/mod.ts";
 import { type FinishedMessages, retentionOperations } from "./retention/mod.ts";
+import { limitPending } from "./memory_use.ts";
 
 export type { MachineSettings } from "./core/mod.ts";
 
@@ -283,6 +284,11 @@ export class Machine {
 
   acknowledge(subscription: Subscription, sequence: Sequence): void {
     if (this.leading) acknowledge(this.#changing.subscription(subscription), subscription, sequence);
+  }
+
+  /** Lets each subscription have `more` messages pending than it has now; `Infinity` ends the limit. */
+  limitPending(more: number): void {
+    limitPending(this.#changing.unreplicated, more);
   }
 
   /** Recovery has read a message id from the store. */

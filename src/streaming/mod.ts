@@ -110,13 +110,18 @@ export {
 } from "./streams/mod.ts";
 export {
   ChannelContents,
+  ID_BYTES,
   IDS_MAX,
+  memoryOfSubject,
   MessageExpiries,
+  ROW_BYTES,
   type StreamContents,
   type Subject,
   type SubjectMessages,
   SubjectPatterns,
+  TTL_BYTES,
 } from "./contents/mod.ts";
+export { countMemory, MEMORY_OF, memoryOfDefinition, memoryOfMessages } from "./memory_use.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export { DIGEST_SCHEME } from "./digest.ts";

@@ -158,9 +158,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A disk is almost full, and publishes will be refused: doctor names it"
+      - alert: StreamingMemoryLow
+        expr: max by (job) (nss_problem{code="memory_low"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The memory budget is almost used up, or a stream is offline: doctor names what takes the memory"
       # Every other error and warning of `doctor` that lasts.
       - alert: StreamingProblem
-        expr: max by (job, code, about) (nss_problem{code!~"disk_low|leaf_.*|source_.*|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
+        expr: max by (job, code, about) (nss_problem{code!~"disk_low|memory_low|leaf_.*|source_.*|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -10,6 +10,7 @@ import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import type { LeafNodeOptions } from "./leaf_options.ts";
 import type { MqttOptions } from "./mqtt_options.ts";
+import type { MemoryBudget } from "../../protocol/memory_budget.ts";
 
 export type * from "./leaf_options.ts";
 
@@ -309,6 +310,8 @@ export interface EmbeddedNatsOptions extends Readonly<NatsLimits> {
   readonly mqtt?: MqttOptions;
   /** Returns the process's resident bytes, the number of cores, and its CPU use in percent of one core. */
   readonly usage?: () => { readonly memory: number; readonly cores: number; readonly cpu: number };
+  /** Shared with the streaming server. Absent: there is no limit. */
+  readonly memory?: MemoryBudget;
   /** Collects garbage at once if memory is short. */
   readonly reclaimMemory?: (ifGrown?: boolean) => void;
   /** Shown by monitoring, and matched by filters in system requests. */

@@ -50,7 +50,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
   ) {
     super({ options, ...ports });
     this.started = this.configured = this.clock.wall();
-    const accounts = this.#accounts = new AccountRegistry(() => this.options.jetstreamDomain);
+    const accounts = this.#accounts = new AccountRegistry(() => this.options.jetstreamDomain, this.memory);
     this.accounts = accounts.all;
     const requesterOf = (origin: object, isShared: boolean) => this.#requesterOf(origin, isShared);
     const measures = this.measures = new RemoteLatency({

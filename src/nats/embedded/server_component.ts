@@ -17,6 +17,7 @@ import { Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
 import { CloseQueue, FrameMemory, InputBuffers, type SessionHost } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
+import { MemoryBudget } from "../../protocol/memory_budget.ts";
 
 /** The memory of a TLS handshake in progress. */
 const HANDSHAKE_BYTES = 48 * 1024;
@@ -61,6 +62,7 @@ export abstract class ServerComponent {
   readonly closes: CloseQueue;
   readonly loginBuffers: InputBuffers;
   readonly frameMemory: FrameMemory;
+  readonly memory: MemoryBudget;
   readonly handshakes: SessionHost["handshakes"];
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
@@ -86,11 +88,12 @@ export abstract class ServerComponent {
     this.slabs = other?.slabs ?? new Slabs();
     this.closes = other?.closes ?? new CloseQueue(clock);
     const usage: (MemoryLimits & { readonly memory: number }) | undefined = options.usage?.();
+    this.memory = other?.memory ?? options.memory ?? new MemoryBudget();
     const { logins } = bufferSizes(usage?.memoryLimit);
     this.loginBuffers = other?.loginBuffers ?? new InputBuffers(logins, options.reclaimMemory);
     this.frameMemory = other?.frameMemory ?? new FrameMemory({
       // A complete frame is copied at least once on its way.
-      bytes: () => Math.floor(this.accountMemory / 2),
+      bytes: () => Math.floor(this.memory.bufferShare * this.accountMemory / 2),
       reclaim: () => this.reclaimIfGrown(),
     }, clock);
     this.accountMemory = accountMemory(usage);

@@ -57,6 +57,17 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
       "No restart is needed.",
   },
   {
+    pattern: /^(node ".*?": )?the memory budget /,
+    code: "memory_low",
+    remedy: "Purge or delete streams, remove consumers or sessions, or raise the memory limit and restart. " +
+      "At the limit, whatever adds state is refused.",
+  },
+  {
+    pattern: /^stream .* is offline.*: its index /,
+    code: "memory_low",
+    remedy: "Raise the memory limit and restart, or purge or delete that stream. Its messages are intact.",
+  },
+  {
     pattern: /^the disk of node .* is slow/,
     code: "alarm",
     remedy: "Stop other work on that disk, or move the node to a faster one.",

@@ -37,6 +37,7 @@ export const FINDING_CODES = [
   "declaration_pending",
   "data_lost",
   "disk_low",
+  "memory_low",
   "leaf_disconnected",
   "leaf_dropping",
   "alarm",

@@ -117,6 +117,8 @@ export interface RoomReport {
   /** Release 1.6.0 omits these two, and reports no less than `-margin` bytes. */
   readonly headroom?: number;
   readonly files?: number;
+  /** The sender's memory budget, and what its clients take of it. Absent in release 1.6.0, and without a limit. */
+  readonly memory?: { readonly capacity: number; readonly clients: number };
   /** The sender had applied the entries up to this one when it measured. */
   readonly index: number;
 }

@@ -296,7 +296,12 @@ export class Raft {
   /** On a leader, the members that have responded within the lease timeout. */
   get livePeers(): Readonly<Progress>[] {
     const { now, timeouts } = this.#state;
-    return [...this.#leader?.peers.values() ?? []].filter((peer) => peer.isLive(now, timeouts.leaseTimeout));
+    return this.peers.filter((peer) => peer.isLive(now, timeouts.leaseTimeout));
+  }
+
+  /** A leader's view of all other members. */
+  get peers(): Readonly<Progress>[] {
+    return [...this.#leader?.peers.values() ?? []];
   }
 
   /** Sets what this node tells its leader about its free space. */

@@ -21,6 +21,7 @@ import type { NodeId, Raft, RoomReport } from "../core/mod.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
 import { betterLeader, type MemberDisk, membersToSpare, voterWithoutRoom } from "./quorum_space.ts";
 import { AMPLE_FILES, SpaceLedger } from "./space_ledger.ts";
+import type { MemoryReport } from "../../protocol/memory_budget.ts";
 
 /** A message is in the log and in the store. Both count on each disk, because the two may share one. */
 const COPIES = 2;
@@ -33,6 +34,8 @@ export interface LowSpaceDependencies {
   readonly raft: Raft;
   readonly directory: RaftDirectory;
   readonly reserve: SpaceReserve | undefined;
+  /** It is reported together with the room. */
+  readonly memory?: MemoryReport | undefined;
   readonly clock: Clock;
   /** The index of the last entry whose messages the store has. */
   applied(): number;
@@ -66,6 +69,12 @@ export class LowSpace {
   /** Whether there is so much room that obsolete files may stay for a while. */
   get isAmple(): boolean {
     return (this.#report?.bytes ?? Infinity) >= AMPLE_BYTES;
+  }
+
+  /** On a leader. A member that is down counts too, because it must catch up later. */
+  get memberMemory(): ReadonlyMap<NodeId, MemoryReport> {
+    const { peers } = this.#deps.raft;
+    return new Map(peers.flatMap(({ id, room }) => room?.memory === undefined ? [] : [[id, room.memory]]));
   }
 
   snapshotBegun(): void {
@@ -150,12 +159,17 @@ export class LowSpace {
     // The leader subtracts both copies of the later entries, also of those that this log already has.
     const written = least === undefined ? 0 : directory.wal.bytesBetween(index + 1, directory.wal.lastIndex);
     const bytes = Math.min((least?.bytes ?? 0) + written, this.#lack === undefined ? Infinity : -1);
-    this.#report = least && { ...least, bytes, files, index };
+    this.#report = least && { ...least, bytes, files, index, ...this.#memory };
     raft.setRoom(this.#report);
     this.#measureAt = clock.now() + (least !== undefined && this.isAmple ? AMPLE_INTERVAL : MEASURE_INTERVAL);
     const wasLow = this.#isLow;
     this.#isLow = this.#lack !== undefined || rooms.some(isLow);
     if (this.#isLow !== wasLow) changed(this.#isLow);
+  }
+
+  get #memory(): Pick<RoomReport, "memory"> {
+    const { capacity = Infinity, clients = 0 } = this.#deps.memory ?? {};
+    return capacity === Infinity ? {} : { memory: { capacity, clients: Math.ceil(clients) } };
   }
 
   /** Decides which members get entries, and how much fits on all of them. */

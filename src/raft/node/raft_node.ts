@@ -35,6 +35,7 @@ import { LowSpace } from "./low_space.ts";
 import type { SpaceReserve } from "../../ports/store.ts";
 import { PostponableWrites } from "./postponable_writes.ts";
 import { SLICE_TIME } from "../../ports/time_slices.ts";
+import type { MemoryReport } from "../../protocol/memory_budget.ts";
 
 /** One tick of the core. */
 const TICK_INTERVAL: Millis = 10;
@@ -74,6 +75,7 @@ export interface NodeDependencies {
   readonly options: CheckedOptions;
   readonly directory: RaftDirectory;
   readonly storeReserve?: SpaceReserve | undefined;
+  readonly memory?: MemoryReport | undefined;
   readonly summary: LogSummary;
   readonly founders: readonly NodeId[];
   /** 32 hexadecimal digits, for the first leader of a new cluster. */
@@ -161,6 +163,7 @@ export class RaftNode {
       raft: this.raft,
       directory,
       reserve: deps.storeReserve,
+      memory: deps.memory,
       clock,
       applied: () => this.#applier?.applied ?? 0,
       changed: (isLow) => this.setDisk("reserve", isLow ? "low" : "ok"),

@@ -338,13 +338,15 @@ function writeHeartbeatReply(into: ByteWriter, message: HeartbeatReply): [] {
   into.number(message.installing);
   into.number(message.installingTerm);
   if (message.room === undefined) return [];
-  const { bytes, margin, index, headroom, files = Infinity } = message.room;
+  const { bytes, margin, index, headroom, files = Infinity, memory } = message.room;
   into.number(margin);
   into.number(Math.min(Math.max(0, bytes + margin), ROOM_MAX));
   into.number(index);
   if (headroom === undefined) return [];
   // Release 1.6.0 reads only the fields above.
-  for (const each of [-margin - bytes, headroom, files]) into.number(Math.min(Math.max(0, each), ROOM_MAX));
+  for (const each of [-margin - bytes, headroom, files, ...memory ? [memory.capacity, memory.clients] : []]) {
+    into.number(Math.min(Math.max(0, each), ROOM_MAX));
+  }
   return [];
 }
 
@@ -358,7 +360,8 @@ function readHeartbeatReply(r: ByteReader, header: Header, end: number): Message
   const margin = r.number();
   const room = { bytes: r.number() - margin, margin, index: r.number() };
   if (r.at >= end) return { ...reply, room };
-  return { ...reply, room: { ...room, bytes: room.bytes - r.number(), headroom: r.number(), files: r.number() } };
+  const exact = { ...room, bytes: room.bytes - r.number(), headroom: r.number(), files: r.number() };
+  return { ...reply, room: r.at >= end ? exact : { ...exact, memory: { capacity: r.number(), clients: r.number() } } };
 }
 
 function disk(reader: ByteReader): (typeof DISKS)[number] {

@@ -37,12 +37,15 @@ import { StreamBackups } from "./backup/stream_backups.ts";
 import { StreamLoader } from "./load/stream_loader.ts";
 import { Scheduler } from "./proposers/scheduler.ts";
 import type { StepDownDependencies } from "../failover/mod.ts";
-import { rebuildStreams } from "../recovery/stream_indexes.ts";
+import { rebuildEmpty, rebuildStreams } from "../recovery/stream_indexes.ts";
 import { AckProposer } from "./consume/ack_proposer.ts";
 import { Mirrors } from "./mirror/mirrors.ts";
 import { keepSummary } from "../recovery/stream_summaries.ts";
 import { streamOperations } from "./api/streams.ts";
 import type { UncapturedDependencies } from "./publish/uncaptured_publishes.ts";
+import type { MemoryAdmission } from "../memory/mod.ts";
+import { refusingOffline } from "./limits/offline_streams.ts";
+import { sendStatus } from "./statuses.ts";
 
 export interface AccountDependencies
   extends
@@ -52,6 +55,7 @@ export interface AccountDependencies
     Omit<PatternMemoryDependencies, "machine"> {
   readonly journal: Journal;
   readonly reader: MessageReader;
+  readonly memory?: MemoryAdmission | undefined;
   readonly nuid: Nuid;
   readonly log: Log;
   /** The name of the NATS cluster; empty if it has none. */
@@ -92,7 +96,7 @@ export class AccountJetStream {
   readonly #scheduler: Scheduler;
   readonly #backups: StreamBackups;
   readonly #api: Api;
-  readonly #common: ConsumerDependencies;
+  readonly #common: ConsumerDependencies & Pick<AccountDependencies, "memory" | "log">;
   readonly #ready = Promise.withResolvers<void>();
   #flow: BusSubscription | undefined;
 
@@ -118,6 +122,7 @@ export class AccountJetStream {
       advisories,
       useOf: (consumer: Consumer) => services.useOf(consumer),
       flushAcks: () => this.#ackProposer.flush(),
+      purgeOffline: (channel: string) => this.#purgeOffline(channel),
       whenSubscribed: (channel: string) => this.#publishes.whenSubscribed(channel),
     };
     this.#common = common;
@@ -126,19 +131,22 @@ export class AccountJetStream {
     this.#times = new MessageExpirer(common);
     this.#scheduler = new Scheduler(common);
     const patterns = new PatternMemory(deps);
-    this.#api = new Api({
-      ...deps,
-      account: deps.machine.state.account,
-      flushAcks: common.flushAcks,
-    }, {
-      ...accountOperations(common, () => this.#api),
-      ...patterns.guard(streamOperations(common)),
-      ...this.#backups.operations,
-      ...messageOperations(common),
-      ...patterns.guard(consumerOperations(common)),
-      ...pullOperations(common),
-      ...leadershipOperations(common),
-    });
+    this.#api = new Api(
+      {
+        ...deps,
+        account: deps.machine.state.account,
+        flushAcks: common.flushAcks,
+      },
+      refusingOffline(deps.machine, {
+        ...accountOperations(common, () => this.#api),
+        ...patterns.guard(streamOperations(common)),
+        ...this.#backups.operations,
+        ...messageOperations(common),
+        ...patterns.guard(consumerOperations(common)),
+        ...pullOperations(common),
+        ...leadershipOperations(common),
+      }, (reply, status) => sendStatus(deps.bus, reply, status)),
+    );
   }
 
   /** Replies to the publishes to this account's streams. */
@@ -273,6 +281,12 @@ export class AccountJetStream {
     this.#ready.resolve();
   }
 
+  async #purgeOffline(channel: string): Promise<void> {
+    await rebuildEmpty(this.#common, channel);
+    this.onStreams({ kind: "stream changed", channel });
+    this.#scheduler.changed(channel);
+  }
+
   /** Called when this server stops leading. */
   follow(): void {
     // A standalone server stops leading only when it shuts down.
@@ -296,9 +310,9 @@ export class AccountJetStream {
   stop(): void {
     this.follow();
     this.#ready.resolve();
-    const { machine, recorder, clustered } = this.#deps;
+    const { machine, recorder, clustered, memory } = this.#deps;
     for (const channel of clustered ? [] : machine.state.streams.values()) {
-      keepSummary(channel, recorder.channels.get(channel.name)?.messages);
+      keepSummary(channel, recorder.channels.get(channel.name)?.messages, memory);
     }
     this.#publishes.close();
     this.#acks.close();

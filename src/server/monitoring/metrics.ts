@@ -17,6 +17,7 @@ import { localTime, type Monitored, totals } from "./pages.ts";
 import { pageOf, paging } from "./paging.ts";
 import { problemMetrics } from "./problem_metrics.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import { memoryMetrics } from "./memory_metrics.ts";
 
 /** The maximum number of subscriptions, and of durables, in one response. Each takes about ten lines. */
 const SUBSCRIPTIONS_MAX = 2048;
@@ -78,6 +79,7 @@ function* sectionsOf(server: Measured, listed: Listed): Generator<string> {
   yield accountMetrics(server);
   yield mqttMetrics(server);
   yield diskMetrics(server);
+  yield memoryMetrics(server, server.address);
   if (server.cluster !== undefined) yield raftMetrics(server.cluster, server.address);
 }
 

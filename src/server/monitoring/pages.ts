@@ -14,6 +14,7 @@ import type { JetStreamState } from "./status_streams.ts";
 import { findSubscriptions } from "./subscription_list.ts";
 import type { MqttStatus } from "../../ports/mqtt.ts";
 import type { SessionView } from "../../protocol/monitoring/mqtt_views.ts";
+import type { MemoryBudget } from "../../protocol/memory_budget.ts";
 
 /** The input of all monitoring pages. */
 export interface Monitored {
@@ -78,6 +79,8 @@ export interface Monitored {
   readonly hasLogin?: boolean;
   /** The memory use and limit of this process, if known. */
   readonly memory?: { readonly memory: number; readonly memoryLimit?: number } | undefined;
+  /** The memory budget, and the requests that it has refused. */
+  readonly memoryBudget?: () => { readonly budget: MemoryBudget; readonly refused: number } | undefined;
   /** Client addresses by heartbeat inbox. The call is expensive, and returns none with an external NATS server. */
   readonly addresses?: () => Promise<ReadonlyMap<string, string>>;
   /** The directories that the server writes to, with their disks' free space. */

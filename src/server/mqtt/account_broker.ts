@@ -34,6 +34,7 @@ import { Subscriptions } from "./subscriptions.ts";
 import { resumeWill } from "./wills.ts";
 import { required } from "../../protocol/assert.ts";
 import { adoptRetained, isAdoptionDue } from "./adoption.ts";
+import { memoryOfAccount } from "./account_memory.ts";
 
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
@@ -80,6 +81,10 @@ export class AccountBroker {
 
   get isRecovered(): boolean {
     return this.#isRecovered;
+  }
+
+  get memory(): number {
+    return this.#handlers === undefined ? 0 : memoryOfAccount(this.#handlers.parts);
   }
 
   get status(): AccountStatus {

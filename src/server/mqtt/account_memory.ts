@@ -1,15 +1,47 @@
 /** Limits the estimated memory of an account's sessions, subscriptions and wills. A recovery refuses nothing. */
 import type { AccountParts } from "./account_parts.ts";
 import type { Session } from "./session.ts";
+import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
+import { memoryOfSubject, ROW_BYTES } from "../../streaming/mod.ts";
 
 const RECEIPT_BYTES = 256;
+/** A queued message has an entry, and with QoS 2 a completion. */
+const ENTRY_BYTES = 2 * ROW_BYTES;
 
-/** Returns why the account cannot hold `bytes` more. */
-export function refusalOfMemory({ host, subscriptions, held }: AccountParts, bytes: number): string | undefined {
+/** Returns why the account or the server cannot hold `bytes` more. What ends with its connection counts as a reader's. */
+export function refusalOfMemory(
+  { host, subscriptions, held, memory }: AccountParts,
+  bytes: number,
+  isLasting: boolean,
+): string | undefined {
   const limit = host.accountMemory;
-  if (bytes <= 0 || held.sessionBytes + subscriptions.bytes + bytes <= limit) return undefined;
+  if (bytes <= 0) return undefined;
+  if (held.sessionBytes + subscriptions.bytes + bytes <= limit) {
+    return memory?.refusalOf(isLasting ? "addition" : "reader", bytes);
+  }
   return `the account's sessions, subscriptions and wills have reached ${Math.round(limit / 2 ** 20)} MB of memory: ` +
     "remove some, or give the server more memory";
+}
+
+/** Returns what the account's broker takes beyond its stream's index. */
+export function memoryOfAccount({ subscriptions, held }: AccountParts): number {
+  return held.sessionBytes + subscriptions.bytes + RECEIPT_BYTES * held.receipts;
+}
+
+/** Returns why the server has no memory for the records of a message. Replacing a retained message takes none. */
+export function refusalOfRecords(
+  memory: AccountParts["memory"],
+  { subject, payload }: MqttMessage,
+  entries: number,
+  isNewSubject: () => boolean,
+): string | undefined {
+  if (memory === undefined) return undefined;
+  const queued = entries === 0 ? 0 : ENTRY_BYTES * (entries + 1) + (memory.holdsMessages ? payload.length : 0);
+  const retained = ROW_BYTES + memoryOfSubject(subject.length) + (memory.holdsMessages ? payload.length : 0);
+  if (memory.admitsAtOnce(queued + retained)) return undefined;
+  return isNewSubject()
+    ? memory.refusalToIndex("addition", queued + retained)
+    : memory.refusalToIndex("message", queued);
 }
 
 /** Receipts have a limit of their own. Every session may have one, so that others cannot stop its QoS 2 messages. */

@@ -84,6 +84,11 @@ export class Broker implements MqttInspector {
     return { ...this.#counters, connections, dropped: dropped + this.#counters.dropped, limits, accounts };
   }
 
+  /** The estimated bytes of all sessions, subscriptions, wills and receipts. */
+  get memory(): number {
+    return this.#accounts.values().reduce((sum, { broker }) => sum + broker.memory, 0);
+  }
+
   /** Of all accounts. They may include changes that are not committed yet. */
   get sessions(): SessionView[] {
     return [...this.#accounts.values()].flatMap(({ broker }) => broker.sessions);

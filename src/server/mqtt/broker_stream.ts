@@ -50,6 +50,7 @@ export async function openStream(deps: AccountDependencies): Promise<IndexedChan
     if (refusal !== undefined) throw new StreamUnusable("refused", refusal.text);
   }
   const channel = state.streams.get(STREAM_NAME);
+  if (channel?.stream.isOffline === true) throw new StreamUnusable("unreadable", "it does not fit into the memory");
   if (channel === undefined || !hasIndex(channel) || !channel.stream.index.isComplete || isLoading(channel.stream)) {
     throw new StreamUnusable("unreadable", "its messages cannot be read yet");
   }

@@ -8,6 +8,7 @@ import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Publisher } from "../publish/mod.ts";
 import type { MessageReader, Recorder } from "../replica/mod.ts";
 import type { StreamOutcomes } from "./stream_outcomes.ts";
+import type { MemoryAdmission } from "../memory/mod.ts";
 
 export interface AccountDependencies {
   /** The name in NATS. */
@@ -23,6 +24,7 @@ export interface AccountDependencies {
   readonly reader: MessageReader;
   readonly clock: ClusterClock;
   readonly host: MqttHost;
+  readonly memory?: MemoryAdmission | undefined;
   readonly problems: Pick<LimitedLog, "error" | "refusal">;
   readonly notice: (text: string) => void;
   readonly counters: Counters;

@@ -8,6 +8,7 @@ import { type BodyRecord, encodeRecord, type Entry, Kind, RECORD_BYTES, recordSi
 import { longSubjectMemoryOf, type Retained } from "./retained.ts";
 import type { Record, SessionLog } from "./session_log.ts";
 import type { Recipient } from "./subscriptions.ts";
+import { refusalOfRecords } from "./account_memory.ts";
 
 const EMPTY = new Uint8Array(0);
 /** The most that a subscription identifier adds to an entry. */
@@ -32,7 +33,9 @@ export class Router {
     if (size === 0) return undefined;
     const freed = message.retain && message.payload.length === 0 ? this.#retained.sizeOf(message.subject) : 0;
     if (freed > 0) return this.#log.refusalToExchange(size, freed);
-    return this.refusalToRetain(message) ?? this.#log.refusalToGrow(size);
+    const isNewSubject = () => isRetained(message) && !this.#retained.has(message.subject);
+    return this.refusalToRetain(message) ?? this.#log.refusalToGrow(size) ??
+      refusalOfRecords(this.#deps.memory, message, message.qos === 0 ? 0 : recipients.length, isNewSubject);
   }
 
   /** Returns why the limits on retained messages do not admit this one. */

@@ -37,7 +37,7 @@ export class SessionAdmission {
     const growth = memoryOf(clientId + login, message) - (freed?.memory ?? 0);
     // A small will at most doubles what a session takes, and must not keep a client from its queue.
     const isSmall = resumed !== undefined && memoryOf("", message) <= 2 * SESSION_MEMORY;
-    const lacksMemory = isSmall ? undefined : refusalOfMemory(this.#parts, growth);
+    const lacksMemory = isSmall ? undefined : refusalOfMemory(this.#parts, growth, expiry > 0);
     if (lacksMemory !== undefined) return lacksMemory;
     const size = storageOf(clientId, login, message, resumed === undefined);
     const refusal = log.refusalToGrow(size);

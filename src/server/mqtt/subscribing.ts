@@ -78,7 +78,7 @@ function refusalToSubscribe(
   // These records end with the connection, and a client must see the retained messages to clear them.
   const reserve = record.expiry === 0 && log.isWritable ? Math.floor(log.reserveBytes / 2) : 0;
   const size = 2 * RECORD_BYTES + wanted.filter.length;
-  return refusalOfMemory(parts, memoryOf(wanted)) ?? log.refusalToGrow(size - reserve);
+  return refusalOfMemory(parts, memoryOf(wanted), record.expiry > 0) ?? log.refusalToGrow(size - reserve);
 }
 
 /** Returns what stores the subscription and sends its first retained messages. Rejects with StoreFailed. */

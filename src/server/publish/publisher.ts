@@ -32,6 +32,7 @@ import { PublishQueue } from "./publish_queue.ts";
 import type { RefusalReason, RefusedPublishes } from "./refused_publishes.ts";
 import type { ReplyLog } from "./reply_log.ts";
 import { StreamWrites } from "./stream_writes.ts";
+import type { MemoryAdmission } from "../memory/mod.ts";
 
 /** A batch is closed at this size regardless of its count, which keeps log entries small. */
 const BATCH_BYTES = 512 * 1024;
@@ -82,7 +83,8 @@ export class Publisher {
   inMessages = 0;
   inBytes = 0;
   /** The server's own writes to streams. Its rules also limit the STAN publishes that go to a stream. */
-  readonly writes = new StreamWrites();
+  readonly writes: StreamWrites;
+  readonly #memory: MemoryAdmission | undefined;
   /** Set by the MQTT broker, whose acks wait for streams. */
   observer: PublishObserver | undefined;
   /** The time from the arrival of a batch's first message to its ack, recorded for each of its messages. */
@@ -108,6 +110,7 @@ export class Publisher {
       machine: Machine;
       recorder: Recorder;
       batchMessages: number;
+      memory?: MemoryAdmission | undefined;
       budget?: PublishBudget | undefined;
       earlyRequests: EarlyRequests | undefined;
       /** Whether followers buffer the requests, so that the next leader can replay them. */
@@ -115,6 +118,8 @@ export class Publisher {
     },
   ) {
     this.#clustered = deps.clustered;
+    this.#memory = deps.memory;
+    this.writes = new StreamWrites(deps.memory);
     this.#earlyRequests = deps.earlyRequests;
     this.#machine = deps.machine;
     this.#names = new KnownNames(deps.machine);
@@ -178,12 +183,22 @@ export class Publisher {
     if (refusal !== undefined) return this.#refuse(message, refusal);
     const overLimit = known?.stream && this.writes.rules?.refusalToGrow(known.stream, size);
     if (overLimit !== undefined) return this.#refuse(message, `stan: ${overLimit.description}`, "limit");
+    const lack = this.#memory?.holdsMessages === true ? this.#refusalToHold(channel, size) : undefined;
+    if (lack !== undefined) return this.#refuse(message, `stan: ${lack}`, "limit");
     this.inMessages++;
     this.inBytes += message.payloadEnd - message.payloadStart;
     const batch = this.#queue.batchFor(channel, isNew);
     if (batch.count === 0) batch.began = this.#clock.now();
     batch.add(channel, buffer, offsets, message.replyStart, message.replyEnd, client.id);
     this.#added(batch);
+  }
+
+  /** For the memory store. A channel at its limit evicts about as much as it gets. */
+  #refusalToHold(channel: string, size: number): string | undefined {
+    const { count = 0, bytes = 0 } = this.#recorder.channels.get(channel)?.messages ?? {};
+    const { maxMessages = 0, maxBytes = 0 } = this.#machine.state.channels.get(channel)?.limits ?? {};
+    const evicts = (maxMessages > 0 && count >= maxMessages) || (maxBytes > 0 && bytes + size > maxBytes);
+    return this.#memory?.refusalOf(evicts ? "reader" : "message", size);
   }
 
   #added(batch: PublishBatch): void {
@@ -252,6 +267,15 @@ export class Publisher {
   /** The size of the batches that are queued or in flight, and of the server's own writes. */
   get unstoredBytes(): number {
     return this.#waitingBytes + this.#queue.size + this.writes.reservedBytes;
+  }
+
+  /** The JetStream publishes that are queued or in flight. */
+  get unstoredCount(): number {
+    let count = 0;
+    const add = ({ plainCount }: PublishBatch) => (count += plainCount, false);
+    this.#inFlight.forEach(add);
+    this.#queue.some(add);
+    return count;
   }
 
   /** Returns the sizes of the JetStream publishes and own writes that are queued or in flight, by channel. */

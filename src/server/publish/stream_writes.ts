@@ -6,10 +6,14 @@
  *   each take the same free space.
  * - Each stored message is republished once, like a client's.
  */
-import type { ApiError } from "../../protocol/jetstream/mod.ts";
+import { type ApiError, ApiErrors } from "../../protocol/jetstream/core.ts";
 import type { Operation, Publish } from "../../protocol/operations/operations.ts";
 import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import type { Channel, Stream } from "../../streaming/mod.ts";
+import type { MemoryAdmission } from "../memory/mod.ts";
+
+/** The most that one write is taken to add to an index. */
+const INDEXED_MAX = 128 * 1024;
 
 /** The rules of the account that owns a stream. */
 export interface StreamRules {
@@ -33,6 +37,12 @@ export class StreamWrites {
   reservedBytes = 0;
   readonly #reserved = new Map<string, number>();
 
+  readonly #memory: MemoryAdmission | undefined;
+
+  constructor(memory?: MemoryAdmission) {
+    this.#memory = memory;
+  }
+
   /** The bytes that are admitted and not stored yet, by channel. */
   get reserved(): ReadonlyMap<string, number> {
     return this.#reserved;
@@ -44,7 +54,7 @@ export class StreamWrites {
     const release = () => own.splice(0).forEach(([channel, size]) => this.#reserve(channel, -size));
     const write: StreamWrite = {
       admit: ({ name, stream }, size) => {
-        const refusal = stream && this.rules?.refusalToGrow(stream, size);
+        const refusal = stream && (this.rules?.refusalToGrow(stream, size) ?? this.#refusalOfMemory(stream, size));
         if (refusal !== undefined) return refusal;
         own.push([name, size]);
         this.#reserve(name, size);
@@ -75,6 +85,14 @@ export class StreamWrites {
       write.committed(operations, outcomes);
       return outcomes;
     });
+  }
+
+  /** The subjects are unknown here, so the size stands for what the index gains. The next count corrects that. */
+  #refusalOfMemory({ index }: Stream, size: number): ApiError | undefined {
+    const memory = this.#memory;
+    const bytes = memory?.holdsMessages === true ? size : index === undefined ? 0 : Math.min(size, INDEXED_MAX);
+    const description = memory?.refusalToIndex("message", bytes);
+    return description === undefined ? undefined : { ...ApiErrors.insufficientResources, description };
   }
 
   #reserve(channel: string, size: number): void {

@@ -1,6 +1,6 @@
 /**
  * Rebuilds from a standalone server's store what a cluster has in its snapshots: the index of each indexed stream, and the
- * message ids within each stream's duplicate window.
+ * message ids within each stream's duplicate window. A stream whose index does not fit into the memory is left offline.
  */
 import type { ClusterClock } from "../../ports/clock.ts";
 import { type MessageVisitor, StoreFailed } from "../../ports/store.ts";
@@ -16,6 +16,7 @@ import {
   conditionsOfCopy,
   goneAt,
   type Machine,
+  memoryOfMessages,
   recordsTtls,
   type Replay,
   scheduleOf,
@@ -26,9 +27,13 @@ import { loadCounters } from "./counters.ts";
 import { findSummary, isWorthKeeping, keepSummary } from "./stream_summaries.ts";
 import { firstYounger, type MessageReader, type Outbound, type Recorder } from "../replica/mod.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import type { Log } from "../../ports/log.ts";
+import type { MemoryAdmission } from "../memory/mod.ts";
 
 /** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;
+/** The room is checked whenever an index has grown by this much, so a smaller one is never offline. */
+const CHECKED_GROWTH = 256 * 1024;
 
 interface StreamDependencies {
   /** The view of one account. */
@@ -37,6 +42,8 @@ interface StreamDependencies {
   readonly reader: MessageReader;
   readonly outbound: Outbound;
   readonly clock: ClusterClock;
+  readonly log: Log;
+  readonly memory?: MemoryAdmission | undefined;
 }
 
 /** `failed` is called for each stream that cannot be read. The other streams are not affected. */
@@ -44,7 +51,9 @@ export async function rebuildStreams(
   deps: StreamDependencies,
   failed: (stream: string, error: StoreFailed) => void,
 ): Promise<void> {
-  for (const { name, stream } of [...deps.machine.state.streams.values()]) {
+  // The largest come last, so that one stream which does not fit leaves all others online.
+  const countOf = ({ name }: StreamChannel) => deps.recorder.channels.get(name)?.messages.count ?? 0;
+  for (const { name, stream } of [...deps.machine.state.streams.values()].sort((a, b) => countOf(a) - countOf(b))) {
     // The server is stopping, and its store may be closed.
     if (!deps.outbound.leading) return;
     try {
@@ -64,47 +73,62 @@ export async function rebuildStreams(
   }
 }
 
+/** Purges an offline stream. Its messages are read once more, for the positions of its sources. Rejects with StoreFailed. */
+export async function rebuildEmpty(deps: StreamDependencies, name: string): Promise<void> {
+  await rebuildStream(deps, name, true);
+  await deps.recorder.policy.flush();
+}
+
 /** Reads all messages of an indexed stream, and those within the duplicate window of a channel-backed one. */
-async function rebuildStream(deps: StreamDependencies, name: string): Promise<void> {
-  const { machine, recorder, clock, outbound } = deps;
+async function rebuildStream(deps: StreamDependencies, name: string, isPurged = false): Promise<void> {
+  const { machine, recorder, clock, outbound, memory } = deps;
   const messages = recorder.channels.get(name)?.messages;
   if (messages === undefined) return;
   const channel = asStream(machine.state.channels.get(name));
   const stream = channel.stream;
   const { mirror, duplicate_window: window } = stream.config;
   const { first, last } = messages;
-  const summary = stream.recorded === undefined ? undefined : await findSummary(channel, messages);
-  const replay = machine.replay(name, first, summary);
+  const summary = stream.recorded === undefined || isPurged ? undefined : await findSummary(channel, messages, memory);
+  const replay = machine.replay(name, isPurged ? channel.last + 1 : first, summary);
   const ages = clock.agesIn(channel);
   // A mirror has the sequences of the stream that it mirrors.
   if (replay !== undefined && mirror !== undefined && last > 0) {
     machine.restoreSourcePosition(name, `${sourceKey(mirror)} ${last}`);
   }
-  const take = messageVisitor(machine, channel, replay, ages);
+  const take = messageVisitor(machine, channel, replay, isPurged ? undefined : ages);
   const from = replay === undefined
     ? await firstYounger(messages, ages, BigInt(window))
     : Math.max(first, (summary?.last ?? 0) + 1);
   let next = messages.count === 0 ? last + 1 : from;
   const pauses = new Pauses(clock);
-  while (next <= last) {
+  for (let checked = 0; next <= last;) {
     next = await deps.reader.read(name, next, last, BYTES_AT_ONCE, take);
     await pauses.pause();
     // The server is stopping, or the stream was deleted.
     if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
+    if (replay === undefined || memory === undefined || memoryOfMessages(stream) < checked + CHECKED_GROWTH) continue;
+    checked = memoryOfMessages(stream);
+    if (memory.roomAtStart >= 0) continue;
+    replay.abandon();
+    memory.freed();
+    return deps.log.error(
+      `Stream "${stream.config.name}" is offline, because its index does not fit into the memory. Its messages are ` +
+        "intact: restart the server with more memory, or purge or delete the stream",
+    );
   }
   if (replay === undefined) return;
   replay.end();
   outbound.perform(machine.takeEffects());
-  if (isWorthKeeping(messages, from)) keepSummary(channel, messages);
+  if (isWorthKeeping(messages, from)) keepSummary(channel, messages, memory);
   await loadCounters(deps, channel);
 }
 
-/** Returns the visitor that takes a stream's stored messages. Only the ids within the duplicate window count. */
+/** Returns the visitor that takes a stream's stored messages. Only the ids within the duplicate window count; without `ages`, none. */
 function messageVisitor(
   machine: Machine,
   channel: StreamChannel,
   replay: Replay | undefined,
-  ages: Ages,
+  ages: Ages | undefined,
 ): MessageVisitor {
   const { name } = channel;
   const stream = channel.stream;
@@ -128,7 +152,7 @@ function messageVisitor(
     }
     const at = Math.floor(millisFromNanos(published));
     const counts = id !== undefined && (source === undefined || countsEveryId);
-    if (counts && ages.of(sequence, published) < stream.config.duplicate_window) {
+    if (counts && ages !== undefined && ages.of(sequence, published) < stream.config.duplicate_window) {
       machine.restoreMessageId(name, { id, sequence, time: at });
     }
     if (replay === undefined) return true;

@@ -6,21 +6,39 @@ import type { MessageLog } from "../../ports/store.ts";
 import { MessageParts } from "../../protocol/messages/message_headers.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { VarintReader } from "../../protocol/bytes/varint.ts";
-import { readSummary, type StreamChannel, type StreamSummary, summaryOf } from "../../streaming/mod.ts";
+import {
+  memoryOfMessages,
+  readSummary,
+  type StreamChannel,
+  type StreamSummary,
+  summaryOf,
+} from "../../streaming/mod.ts";
+import type { MemoryAdmission } from "../memory/mod.ts";
 
 /** A smaller stream is read as quickly as its summary. */
 const LEAST_BYTES = 64 * 1024 * 1024;
 
-export function keepSummary(channel: StreamChannel, messages: MessageLog | undefined): void {
+/** What an index takes while it is restored, as a multiple of its summary. */
+const SUMMARY_COPIES = 2;
+
+type Room = Pick<MemoryAdmission, "roomAtStart">;
+
+export function keepSummary(channel: StreamChannel, messages: MessageLog | undefined, memory?: Room): void {
   if (messages?.summary === undefined || messages.bytes < LEAST_BYTES) return;
   const { index, staged } = channel.stream;
-  if (index?.isComplete === true && staged === 0) messages.summary.write(summaryOf(channel));
+  if (index?.isComplete !== true || staged > 0) return;
+  // A summary is written from a copy of the index. The previous one stays valid.
+  if (memoryOfMessages(channel.stream) < (memory?.roomAtStart ?? Infinity)) messages.summary.write(summaryOf(channel));
 }
 
-/** Returns `undefined` when there is no summary, or it describes other messages. */
-export async function findSummary({ stream }: StreamChannel, messages: MessageLog): Promise<StreamSummary | undefined> {
+/** Returns `undefined` when there is no summary, or it describes other messages, or reading it may exhaust the memory. */
+export async function findSummary(
+  { stream }: StreamChannel,
+  messages: MessageLog,
+  memory?: Room,
+): Promise<StreamSummary | undefined> {
   if (messages.summary === undefined) return undefined;
-  const summary = readSummary(messages.summary.read());
+  const summary = readSummary(messages.summary.read(Math.max(0, memory?.roomAtStart ?? Infinity) / SUMMARY_COPIES));
   if (summary === undefined) return undefined;
   // Without checkpoints, nothing says what consumers have removed since.
   const isOutdated = stream.checkpoints.latest === undefined && stream.config.retention !== "limits" &&

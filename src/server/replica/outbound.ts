@@ -53,6 +53,8 @@ export class Outbound {
   readonly #recorder: Recorder;
   readonly #timers: Timers;
   readonly #log: Log;
+  /** Told how many messages have become pending. */
+  readonly #delivered: ((count: number) => void) | undefined;
   readonly #listening = new Map<Subscription, BusSubscription>();
   /** Ack subscriptions that are ignored already, and are yet to be ended. */
   readonly #obsolete: BusSubscription[] = [];
@@ -67,8 +69,17 @@ export class Outbound {
   #refused: RefusedRecord[] = [];
 
   constructor(
-    deps: { bus: MessageBus; journal: Journal; recorder: Recorder; timers: Timers; clock: Clock; log: Log },
+    deps: {
+      bus: MessageBus;
+      journal: Journal;
+      recorder: Recorder;
+      timers: Timers;
+      clock: Clock;
+      log: Log;
+      delivered?: (count: number) => void;
+    },
   ) {
+    this.#delivered = deps.delivered;
     this.#bus = deps.bus;
     this.#journal = deps.journal;
     this.#recorder = deps.recorder;
@@ -193,6 +204,7 @@ export class Outbound {
         return true;
       case "sent":
         this.#recorder.sent(effect.subscription, effect.sequences);
+        this.#delivered?.(effect.sequences.length);
         this.#report(effect.subscription, effect.sequences, NONE);
         return true;
       case "acked":

@@ -29,6 +29,7 @@ import { restoreMessages } from "./snapshots/restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
 import { Feature, OPERATIONS_VERSION } from "../../protocol/features.ts";
 import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";
+import type { MemoryReport } from "../../protocol/memory_budget.ts";
 
 interface Health {
   readonly present: HealthProblems;
@@ -65,6 +66,7 @@ export class Replica implements ReplicaPort {
   readonly #compactor: StreamCompactor;
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Corruption[];
+  readonly memory: MemoryReport | undefined;
   readonly #health: Health | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly #unverified = new Set<string>();
@@ -88,6 +90,7 @@ export class Replica implements ReplicaPort {
       damages?: readonly Corruption[] | undefined;
       /** This server's current health problems. */
       health?: Health;
+      memory?: MemoryReport;
       /** The configured limits, applied to an inherited state. The default is no limits. */
       limits?: ResolvedLimits;
     },
@@ -103,6 +106,7 @@ export class Replica implements ReplicaPort {
     this.#belongTo = deps.belongTo;
     this.damages = damages;
     this.#health = deps.health;
+    this.memory = deps.memory;
     this.#configuredLimits = deps.limits ?? { maxChannels: 0, channels: [] };
     this.#compactor = new StreamCompactor({
       ...{ machine, recorder, outbound, clock },

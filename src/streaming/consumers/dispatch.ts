@@ -20,6 +20,7 @@ import {
   type Context,
   cursorOf,
   filtersOf,
+  freeSlots,
   isForNone,
   isShared,
   keepDelivered,
@@ -64,7 +65,7 @@ export function hasDeliveries(consumer: Consumer): boolean {
 
 /** How many more messages may become ack-pending. */
 export function ackCapacity({ config, sub }: Consumer): number {
-  return config.ack_policy === "none" ? Infinity : sub.maxInFlight - sub.pending.size;
+  return config.ack_policy === "none" ? Infinity : freeSlots(sub);
 }
 
 function newMessages(consumer: Consumer, limit: number): Sequence[] {

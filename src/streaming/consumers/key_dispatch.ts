@@ -8,6 +8,7 @@ import {
   type Context,
   cursorOf,
   DELIVERY_BATCH,
+  freeSlots,
   indexedSelectionOf,
   indexOf,
   KeyOrder,
@@ -50,12 +51,12 @@ export function queueByKey(context: Context, consumer: Consumer, keys: KeyOrder,
   const index = indexOf(channel.stream);
   const isSatisfied = () => {
     for (const sequence of keys.takeReady()) queue.add(sequence);
-    return queue.size >= wanted || sub.pending.size >= sub.maxInFlight;
+    return queue.size >= wanted || freeSlots(sub) <= 0;
   };
   for (let passed = 0; !isSatisfied();) {
     if (passed >= PASSED_MAX) return context.askDispatch(consumer);
     // The search grows while it finds only held messages.
-    const count = Math.max(Math.min(wanted - queue.size, sub.maxInFlight - sub.pending.size), passed);
+    const count = Math.max(Math.min(wanted - queue.size, freeSlots(sub)), passed);
     const sequences = indexedSelectionOf(consumer).after(cursorOf(consumer), count);
     for (const sequence of sequences) {
       // The index also holds messages that are not durable yet.

@@ -13,6 +13,9 @@ import type { Millis, Offset, Sequence } from "../../protocol/units.ts";
 /** Beyond this many ids, the oldest are evicted. */
 export const IDS_MAX = 1_000_000;
 
+/** The memory of an id beyond its length. */
+export const ID_BYTES = 36;
+
 const PAGE_ROWS = 4_096;
 const SMALLEST = 16;
 /** The average length of a chain stays below this. */
@@ -64,6 +67,16 @@ export class MessageIds {
 
   get size(): number {
     return this.#size;
+  }
+
+  /** In bytes. */
+  get memory(): number {
+    return this.#pages.reduce((sum, page) => sum + page.memory, this.#buckets.byteLength);
+  }
+
+  /** The wall time of the next id to be evicted; `Infinity` if there is none. */
+  get oldestTime(): Millis {
+    return this.#size === 0 ? Infinity : this.#pageAt(this.#start).timeAt(this.#rowAt(this.#start));
   }
 
   /** Returns the sequence of the message with this id, or `undefined` if the id is unknown or older than `oldest`. */
@@ -214,6 +227,10 @@ class Page {
   #used = 0;
   /** A run shares the arrays, so rows may only be appended without a copy. */
   #isShared = false;
+
+  get memory(): number {
+    return this.#words.byteLength + this.#numbers.byteLength + this.#bytes.byteLength;
+  }
 
   /** Appends the id in {@link scratch}. */
   push(length: number, hash: number, sequence: Sequence, time: Millis): void {

@@ -93,6 +93,11 @@ export class MessageRows {
     return rows;
   }
 
+  /** The bytes of the pages, which include empty rows. */
+  get memory(): number {
+    return this.#pages.reduce((sum, page) => sum + page.memory, 0);
+  }
+
   /** The first live message; 0 if there is none. */
   get first(): Sequence {
     return this.#pages[0]?.first ?? 0;

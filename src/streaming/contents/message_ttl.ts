@@ -28,6 +28,10 @@ export class MessageExpiries {
   /** The page that was last cleared of removed messages. */
   #swept = 0;
 
+  get size(): number {
+    return this.#size;
+  }
+
   /** `live`: the stream's messages. */
   add(sequence: Sequence, at: Millis, live: Messages): void {
     const pages = this.#pages;

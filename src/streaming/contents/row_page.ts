@@ -62,6 +62,10 @@ export class Page {
     this.#isShared = false;
   }
 
+  get memory(): number {
+    return this.cells.byteLength + (this.#offsets?.byteLength ?? 0);
+  }
+
   get measures(): number[] {
     return [this.base, this.used, this.left, this.#first, this.#offsets === undefined ? 0 : 1];
   }

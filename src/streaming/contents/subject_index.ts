@@ -24,6 +24,9 @@ const ROWS = 512;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
 
+/** The memory of a message, and what its own TTL adds. */
+export const ROW_BYTES = 12, TTL_BYTES = 20;
+
 export class SubjectIndex implements StreamContents {
   readonly #seed: number;
   /** The rows and the table are public for {@link Subject} and the searches, which only read them. */
@@ -87,6 +90,16 @@ export class SubjectIndex implements StreamContents {
     this.ending = other.ending;
     this.size = other.size;
     this.bytes = other.bytes;
+  }
+
+  /** The estimated bytes. */
+  get memory(): number {
+    return this.rows.memory + this.table.memory + TTL_BYTES * Math.min(this.ending.size, 2 * this.size);
+  }
+
+  /** Drops all messages. */
+  clear(): void {
+    this.#replaceBy(new SubjectIndex(this.#seed));
   }
 
   get knowsSequences(): boolean {
@@ -252,7 +265,7 @@ export class SubjectIndex implements StreamContents {
   }
 
   removeBefore(sequence: Sequence): void {
-    if (sequence > this.last && this.size >= CLEARED_FROM) return this.#replaceBy(new SubjectIndex(this.#seed));
+    if (sequence > this.last && this.size >= CLEARED_FROM) return this.clear();
     this.inBatch(() => {
       for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
     });
@@ -297,7 +310,7 @@ export class SubjectIndex implements StreamContents {
     if (count < this.size) return this.#removeSubject(subject!);
     const previous = new SubjectIndex();
     previous.adopt(this);
-    this.#replaceBy(new SubjectIndex(this.#seed));
+    this.clear();
     return () => this.#replaceBy(previous);
   }
 

@@ -15,6 +15,8 @@ const HALF = 2 ** 32;
 const SMALLEST_ROWS = 16;
 const SMALLEST_BYTES = 256;
 const GROWTH = 1.5;
+/** A larger name buffer shrinks when half of its names are deleted. */
+const COMPACTED_FROM = 16 * 1024;
 
 /** Every `at` is the index of a row's first cell. */
 export class SubjectPage {
@@ -78,6 +80,7 @@ export class SubjectPage {
     this.nameBytes -= cells[at + LENGTH]!;
     cells[at + COUNT] = cells[at + LENGTH] = 0;
     cells[at + START] = nextUnused;
+    if (this.#used > COMPACTED_FROM && 2 * this.nameBytes < this.#used) this.#growBytes(0);
   }
 
   sequenceAt(cell: number): Sequence {

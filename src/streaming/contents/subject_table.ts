@@ -14,6 +14,16 @@ import { TokenHashes } from "./token_hashes.ts";
 const HASHED_FROM = 1_024;
 const PAGE_CELLS = PAGE_ROWS * CELLS;
 
+/** An id's cells, its share of the hash slots, and its token hashes. */
+const ID_MEMORY = 4 * CELLS + 11 + 12;
+/** Name buffers have spare capacity. */
+const NAME_MEMORY = 1.25;
+
+/** Returns what a subject with a name of this length takes in a table. */
+export function memoryOfSubject(length: number): number {
+  return ID_MEMORY + NAME_MEMORY * length;
+}
+
 export class SubjectTable {
   #pages = [new SubjectPage()];
   /** The highest id ever allocated. */
@@ -35,6 +45,11 @@ export class SubjectTable {
 
   get highest(): number {
     return this.#highest;
+  }
+
+  /** The estimated bytes. The id of a deleted subject keeps its memory for the next one. */
+  get memory(): number {
+    return ID_MEMORY * this.#highest + NAME_MEMORY * this.#pages.reduce((sum, { nameBytes }) => sum + nameBytes, 0);
   }
 
   /** Returns a copy-on-write view for looking up the current names by id. */

@@ -141,6 +141,8 @@ export interface Stream {
   readonly checkpoints: CheckpointLog;
   /** Standalone only: set from recovery until the index is rebuilt. */
   recorded: RecordedRemovals | undefined;
+  /** Standalone only: the index did not fit into the memory. Invariant: it is empty and incomplete. */
+  isOffline?: boolean;
 }
 
 interface ChannelFields {

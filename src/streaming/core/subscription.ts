@@ -10,6 +10,9 @@ import { initialLeaderState, resetLeaderState } from "./subscription_state.ts";
 /** Beyond this disorder the deadlines of a subscription are sorted again. Milliseconds. */
 const DISORDER_MAX = 100;
 
+/** No limit. Unlike `Infinity`, it keeps the field an integer. */
+export const PENDING_UNLIMITED = 2 ** 31 - 1;
+
 const encoder = new TextEncoder();
 
 /** The key of a plain durable among its channel's durables. */
@@ -34,6 +37,7 @@ export function subscriptionOf(
     inboxBytes: encoder.encode(record.inbox),
     ackInbox: record.ackInbox,
     maxInFlight: record.maxInFlight,
+    pendingMax: PENDING_UNLIMITED,
     ackWaitInSecs: record.ackWaitInSecs,
     group,
     consumer: undefined,
@@ -131,9 +135,14 @@ export function waitOfLatest(subscription: Subscription, sequence: Sequence): Mi
 
 /** Whether no new message may be sent: the in-flight limit is reached, or the JetStream receivers have no demand. */
 export function isFull(subscription: Subscription): boolean {
-  const { pending, maxInFlight, consumer } = subscription;
-  if (consumer === undefined) return pending.size >= maxInFlight;
-  return pending.size + consumer.dispatch.quota >= maxInFlight || isUnwanted(subscription);
+  const { consumer } = subscription;
+  if (consumer === undefined) return freeSlots(subscription) <= 0;
+  return freeSlots(subscription) <= consumer.dispatch.quota || isUnwanted(subscription);
+}
+
+/** How many more messages may become pending. */
+export function freeSlots({ pending, maxInFlight, pendingMax }: Subscription): number {
+  return Math.min(maxInFlight, pendingMax) - pending.size;
 }
 
 /** Whether this is a consumer's subscription whose receivers cannot take more than what already waits for them. */

@@ -21,6 +21,8 @@ interface ReplicatedState {
   inboxBytes: Uint8Array;
   ackInbox: string;
   maxInFlight: number;
+  /** Local: a further limit on the pending messages, while memory is short. */
+  pendingMax: number;
   ackWaitInSecs: number;
   /** If set, the group's `lastSent` is the delivery position, and the group has the redelivery counts. */
   group: QueueGroup | undefined;

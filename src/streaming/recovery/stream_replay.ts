@@ -35,7 +35,7 @@ import {
 import type { SubjectIndex } from "../contents/mod.ts";
 import { followRetention, legacyAcks, storeAcks, storeExhausted } from "../retention/mod.ts";
 import { copyKey, retainOriginal } from "../stan/mod.ts";
-import { required } from "../../protocol/assert.ts";
+import { assert, required } from "../../protocol/assert.ts";
 
 export class Replay {
   /** The stream was written by a release without checkpoints: retention is replayed for all of its messages. */
@@ -131,6 +131,16 @@ export class Replay {
     }
   }
 
+  /** Drops what was taken, and leaves the stream offline. Nothing has been recorded, so the next start begins again. */
+  abandon(): void {
+    const stream = this.#stream;
+    assert(!this.#index.isComplete, "only an incomplete index is abandoned");
+    this.#index.clear();
+    this.#index.removals = undefined;
+    stream.ids.forgetBefore(Infinity);
+    stream.isOffline = true;
+  }
+
   /** All messages were given: completes the index. The effects must be durable before the next publish. */
   end(): void {
     const context = this.#context;
@@ -142,6 +152,7 @@ export class Replay {
     applyScheduleRecords(stream, this.#recorded.schedules);
     recordSchedules(context, channel);
     index.isComplete = true;
+    if (stream.isOffline === true) stream.isOffline = false;
     if (this.isLegacy) index.removeAll(legacyAcks(channel));
     stream.recorded = undefined;
     // The next recovery takes no position from a message before this checkpoint, so the positions must precede it.

@@ -12,6 +12,7 @@ import {
   type Context,
   DELIVERY_BATCH,
   FIRST_RETRY,
+  freeSlots,
   indexedSelectionOf,
   indexOf,
   isFull,
@@ -69,7 +70,7 @@ function deliverTo(context: Context, channel: Channel, subscription: Subscriptio
   if (retries && now < subscription.retryAt) return false;
   const { pending } = subscription;
   const from = Math.max(subscription.lastSent + 1, channel.first);
-  const capacity = Math.min(subscription.maxInFlight - pending.size, DELIVERY_BATCH);
+  const capacity = Math.min(freeSlots(subscription), DELIVERY_BATCH);
   const to = Math.min(channel.last, from + capacity - 1);
   if (to < from && !retries) return false;
   const count = Math.max(to - from + 1, 0);

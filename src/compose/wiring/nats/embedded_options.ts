@@ -34,6 +34,7 @@ export function embeddedOptions(options: Options, system: System): EmbeddedNatsO
       systemAccount: systemAccount || undefined,
       refusesClients: nats.zeroConnections === "refuse" || undefined,
       usage: system.usage,
+      memory: system.memory,
       reclaimMemory: system.reclaimMemory,
       proxyProtocol: nats.proxyProtocol,
       retriesWrites: nats.retriesWrites,

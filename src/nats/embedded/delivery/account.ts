@@ -13,6 +13,7 @@ import {
 } from "../subjects/mod.ts";
 import { listenersAt, MEMBER, ownListenersAt, type ServerLink } from "./server_link.ts";
 import { yieldToInput } from "../../../ports/time_slices.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 
 /** The account of all users that are not bound to another. */
 export const GLOBAL_ACCOUNT = "$G";
@@ -56,8 +57,8 @@ export interface InterestListener {
 
 export class Account {
   readonly name: string;
-  readonly tree: SubjectTree<NatsSubscription, ServerLink> = new SubjectTree();
-  readonly cache: SubjectCache<NatsSubscription, ServerLink> = new SubjectCache(this.tree);
+  readonly tree: SubjectTree<NatsSubscription, ServerLink>;
+  readonly cache: SubjectCache<NatsSubscription, ServerLink>;
   readonly watchers = new Set<PlaceWatcher>();
   /** The number of connections on this server. */
   connections = 0;
@@ -87,8 +88,10 @@ export class Account {
   readonly #services = new Map<string, number>();
   readonly #changed: LocalInterestListener;
 
-  constructor(name: string, changed: LocalInterestListener) {
+  constructor(name: string, changed: LocalInterestListener, memory?: MemoryBudget) {
     this.name = name;
+    this.tree = new SubjectTree(memory);
+    this.cache = new SubjectCache(this.tree);
     this.#changed = changed;
   }
 

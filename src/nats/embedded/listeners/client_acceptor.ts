@@ -18,6 +18,7 @@ import { ProxiedConnection } from "./proxied_connection.ts";
 import { newNonce } from "../identity.ts";
 import { clientLimitOf, type EmbeddedNatsOptions } from "../embedded_nats_options.ts";
 import { acceptConnections } from "./accepted_connections.ts";
+import { memoryOfConnection, NO_MEMORY_TO_CONNECT } from "../sessions/mod.ts";
 
 export interface AcceptingServer extends ClientHost {
   readonly options: EmbeddedNatsOptions;
@@ -112,6 +113,9 @@ export class ClientAcceptor {
     if (this.#server.sessions.size + this.#arriving.size >= clientLimitOf(this.#server.options)) {
       const session = new ClientSession(id, connection, this.#server, nonce);
       this.#refuse(session, "maximum connections exceeded");
+    } else if (!this.#hasMemoryFor(connection, tls !== undefined)) {
+      const session = new ClientSession(id, connection, this.#server, nonce);
+      this.#refuse(session, "maximum connections exceeded", NO_MEMORY_TO_CONNECT);
     } else if (tls === undefined) {
       this.#begin(new ClientSession(id, connection, this.#server, nonce), false);
     } else if (!this.#rate.admits(tls.connectionRateLimit ?? 0)) {
@@ -122,13 +126,19 @@ export class ClientAcceptor {
     }
   }
 
+  /** The handshakes in progress will become connections too. */
+  #hasMemoryFor(connection: Connection, startsTls: boolean): boolean {
+    const bytes = memoryOfConnection(connection, startsTls || connection.tls !== undefined);
+    return this.#server.memory.admitsClient(bytes * (1 + (startsTls ? this.#arriving.size : 0)));
+  }
+
   /** Sends the reason in plain text, unless TLS has to come first. */
-  #refuse(session: ClientSession, text: string): void {
+  #refuse(session: ClientSession, text: string, logged = text): void {
     if (session.connection.isWebSocket === true || this.#server.options.tls?.handshakeFirst !== true) {
       session.outbox.write(infoFrame(this.#server.clientPorts.infoFor(session)));
       session.outbox.write(errorFrame(text));
     }
-    this.#refusals.error(() => `${session} - ${text}`);
+    this.#refusals.error(() => `${session} - ${logged}`);
     session.close("Maximum Connections Exceeded", true);
   }
 

@@ -25,6 +25,7 @@ import { NodeChannel, TICK } from "./node_channel.ts";
 import { PublishService } from "./publish_service.ts";
 import { Tap } from "./tap.ts";
 import { Uplink } from "./uplink.ts";
+import { memoryOfConnection, NO_MEMORY_TO_CONNECT } from "../sessions/mod.ts";
 
 /** How long a shutdown waits for the broker to record that the connections have closed. */
 const FAREWELL_TIME: Millis = 1_000;
@@ -145,8 +146,11 @@ export class MqttPort implements MqttHost, ClientPort {
     const client = new MqttClient(server.nextConnectionId(), connection, server, this);
     server.totals.connections++;
     const surplus = server.sessions.size - clientLimitOf(server.options);
-    client.isSurplus = surplus >= 0;
-    if (surplus >= SURPLUS_MAX) {
+    const bytes = memoryOfConnection(connection);
+    const lacksMemory = !server.memory.admitsClient(bytes);
+    if (lacksMemory) server.violations.error(() => `${client} - ${NO_MEMORY_TO_CONNECT}`);
+    client.isSurplus = surplus >= 0 || lacksMemory;
+    if (surplus >= SURPLUS_MAX || (lacksMemory && !server.memory.admitsClient(-SURPLUS_MAX * bytes))) {
       server.violations.error(() => `${client} - maximum connections exceeded`);
       return client.close("Maximum Connections Exceeded");
     }

@@ -11,3 +11,4 @@ export { InputBuffers, type InputHolder } from "./input_buffers.ts";
 export { Session } from "./session.ts";
 export { watchWriteDeadlines } from "./write_deadlines.ts";
 export { type SessionHost, Transport } from "./transport.ts";
+export { memoryOfConnection, NO_MEMORY_TO_CONNECT } from "./connection_memory.ts";

@@ -13,6 +13,8 @@ import type { CloseQueue } from "./close_queue.ts";
 import { type InputLimits, InputMeter } from "./input_meter.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
 import { ReadBudget, yieldToInput } from "../../../ports/time_slices.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
+import { memoryOfConnection } from "./connection_memory.ts";
 
 /** These take a few milliseconds. */
 const CHANGES_PER_TURN = 500;
@@ -38,6 +40,7 @@ export interface SessionHost extends InputLimits {
   readonly closes: CloseQueue;
   /** The TLS handshakes in progress at all ports but the cluster's. */
   readonly handshakes: { count: number; readonly limit: number };
+  readonly memory: MemoryBudget;
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
   /** Collects garbage if memory is short and has grown. */
@@ -160,14 +163,19 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
 
   /** Serves the connection until it closes. */
   protected async serve(): Promise<void> {
-    const { clock } = this.server;
+    const { clock, memory } = this.server;
+    const base = memoryOfConnection(this.connection);
     const buffer = new ReadBuffer(this.#buffers);
     const budget = new ReadBudget(clock);
     const meter = this.#meter;
     if (this.isUnauthenticated) meter.beginLogin();
     else meter.endLogin(this.#buffers.isReserved);
+    let held = 0;
     try {
       while (!this.#closed) {
+        const needed = base + Math.min(buffer.bytes.length, this.#buffers.kept);
+        if (needed !== held) memory.hold("connections", needed - held);
+        held = needed;
         meter.isReading = true;
         const count = await this.connection.read(buffer.free);
         meter.received(count);
@@ -204,6 +212,8 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
       if (!(error instanceof NetworkFailed)) throw error;
       if (error.code === "EPROTO") return this.closeForViolation(error.message);
       this.#inputEnded(error.code === "ECONNRESET" || error.code === "EPIPE" ? "Client Closed" : "Read Error");
+    } finally {
+      memory.hold("connections", -held);
     }
   }
 

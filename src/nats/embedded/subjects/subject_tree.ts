@@ -6,6 +6,7 @@
 import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import { tokenCount } from "../../../protocol/subjects/subjects.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 
 /** The shared empty list. It is never written to. */
 const nobody: Interest[] = [];
@@ -102,7 +103,7 @@ const INTEREST_BYTES = 320;
 
 /** For the log, if {@link SubjectTree.hasSpaceFor} denies a subscription. */
 export const NO_MEMORY_TO_SUBSCRIBE =
-  "the account's subscriptions have reached their memory limit: remove some, or give the server more memory";
+  "the subscriptions have reached their memory limit: remove some, or give the server more memory";
 
 export class SubjectTree<Local extends Interest, Route> {
   readonly #root = new Node(undefined, "");
@@ -116,6 +117,11 @@ export class SubjectTree<Local extends Interest, Route> {
   #removes = 0;
   #matches = 0;
   #bytes = 0;
+  readonly #memory: MemoryBudget | undefined;
+
+  constructor(memory?: MemoryBudget) {
+    this.#memory = memory;
+  }
 
   /** The number of local interests. */
   get localCount(): number {
@@ -136,9 +142,15 @@ export class SubjectTree<Local extends Interest, Route> {
     return this.#matches;
   }
 
-  /** Whether the tree would take at most `limit` bytes with another interest in the subject. */
+  /** Whether the tree would take at most `limit` bytes with another interest in the subject, and the budget admits that. */
   hasSpaceFor(subject: ByteText, limit: number): boolean {
-    return this.#bytes + INTEREST_BYTES + subject.length + NODE_BYTES * tokenCount(subject) <= limit;
+    const bytes = INTEREST_BYTES + subject.length + NODE_BYTES * tokenCount(subject);
+    return this.#bytes + bytes <= limit && this.#memory?.admitsClient(bytes) !== false;
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    this.#memory?.hold("subscriptions", bytes);
   }
 
   /** Returns the slot whose version validates cached results for this subject. */
@@ -196,14 +208,14 @@ export class SubjectTree<Local extends Interest, Route> {
     if (interest.remote) this.#remotes--;
     else this.#locals--;
     this.#removes++;
-    this.#bytes -= bytesOf(interest);
+    this.#count(-bytesOf(interest));
     this.#changed(interest.subject);
     if (lists.locals.length > 0 || lists.remotes.length > 0) return;
     const node = lists.node;
     if (lists.queue === undefined) node.plain = undefined;
     else if (node.groups!.delete(lists.queue) && node.groups!.size === 0) node.groups = undefined;
     if (!node.empty || node.idle) return;
-    if (interest.subject.length > MAX_IDLE_LENGTH) this.#bytes -= NODE_BYTES * prune(node);
+    if (interest.subject.length > MAX_IDLE_LENGTH) this.#count(-NODE_BYTES * prune(node));
     else this.#pruneLater(node);
   }
 
@@ -214,7 +226,7 @@ export class SubjectTree<Local extends Interest, Route> {
     node.idle = true;
     if (oldest === undefined) return;
     oldest.idle = false;
-    this.#bytes -= NODE_BYTES * prune(oldest);
+    this.#count(-NODE_BYTES * prune(oldest));
   }
 
   /**
@@ -283,7 +295,7 @@ export class SubjectTree<Local extends Interest, Route> {
     else if (interest.remote) lists.remotes = [interest];
     else lists.locals = [interest];
     this.#inserts++;
-    this.#bytes += bytesOf(interest);
+    this.#count(bytesOf(interest));
     this.#changed(interest.subject);
   }
 
@@ -298,7 +310,7 @@ export class SubjectTree<Local extends Interest, Route> {
     let node = this.#root;
     for (const token of subject.split(".")) {
       const known = token === "*" ? node.star : token === ">" ? node.rest : childOf(node, token);
-      if (known === undefined) this.#bytes += NODE_BYTES;
+      if (known === undefined) this.#count(NODE_BYTES);
       node = known ?? addChild(node, token);
     }
     return node;

@@ -40,6 +40,8 @@ import { sendStatus } from "../statuses.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
 import { replyFrom } from "../../../protocol/provenance.ts";
 import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
+import { NoMemory } from "../../memory/mod.ts";
+import { insufficientMemory } from "../limits/publish_memory.ts";
 
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;
@@ -337,6 +339,7 @@ export class Api {
     if (error instanceof WrongField || error instanceof SyntaxError) {
       return { error: invalidJson(error), status: "408 Malformed Request" };
     }
+    if (error instanceof NoMemory) return { error: insufficientMemory(error.message), status: "503" };
     // Without such a cause, a cluster's leader is about to hand over.
     if (
       error instanceof NotCommitted && error.code === "store" &&

@@ -20,7 +20,11 @@ import { allSupport, Feature } from "../../../protocol/features.ts";
 /** Without `Feature.originTimes`, a mirror stores a placeholder for every sequence that its origin skips. */
 const MIRRORED_SKIP_MAX = 1_000_000;
 
-type PurgeDependencies = CommitDependencies & { readonly machine: Pick<Machine, "state"> };
+export interface PurgeDependencies extends CommitDependencies {
+  readonly machine: Pick<Machine, "state">;
+  /** Brings an offline stream back, without its messages. Rejects with StoreFailed. */
+  purgeOffline?(channel: string): Promise<void>;
+}
 
 interface PurgeRequest {
   readonly filter: string;
@@ -50,6 +54,12 @@ export async function purge(
     return invalidJson(new SyntaxError(`unknown field "${unknown}": a purge has "filter", "seq" and "keep"`));
   }
   if ((asked.before > 0 && asked.keep > 0) || !isSubject(asked.filter)) return ApiErrors.badRequest;
+  if (channel.stream.isOffline === true) {
+    if (asked.filter !== ">" || asked.before > 0 || asked.keep > 0) {
+      return streamNotPurged("the stream is offline, so only all of its messages can be purged");
+    }
+    await deps.purgeOffline?.(name);
+  }
   if (!contents.knowsSequences) {
     return streamNotPurged("the stream's messages could not be read when the server started");
   }

@@ -40,6 +40,7 @@ import { streamInfo } from "./stream_info.ts";
 import { purge } from "./stream_purge.ts";
 import { allSupport, Feature, supports, versionOf } from "../../../protocol/features.ts";
 import { Pauses, runInSlices } from "../../../ports/time_slices.ts";
+import { STREAM_OFFLINE } from "../limits/offline_streams.ts";
 
 export interface StreamDependencies extends CommitDependencies, MessageStores, CapacityDependencies {
   readonly machine: Machine;
@@ -57,6 +58,7 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
   readonly mutations: KeyedQueue;
   /** Commits the acks that retention has not seen yet. */
   flushAcks(): Awaitable<void>;
+  readonly purgeOffline?: (channel: string) => Promise<void>;
   /** Resolves when this server receives the publishes to all subjects of the channel's stream. */
   whenSubscribed(channel: string): Awaitable<void>;
 }
@@ -127,7 +129,11 @@ export function streamOperations(deps: StreamDependencies): ApiOperations {
       isRepeatable: true,
       handle: async (request) => {
         const { items, ...page } = pageOf(request, streamsFor(deps, request), LIST_MAX);
-        return { ...page, streams: await infosOf(deps, items) };
+        const offline = items.filter(({ stream }) => stream.isOffline).map(({ stream }) => stream.config.name);
+        const streams = await infosOf(deps, items.filter(({ stream }) => stream.isOffline !== true));
+        if (offline.length === 0) return { ...page, streams };
+        const reasons = Object.fromEntries(offline.map((name) => [name, STREAM_OFFLINE.description]));
+        return { ...page, streams, missing: offline, offline: reasons };
       },
     },
   };

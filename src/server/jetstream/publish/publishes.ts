@@ -45,6 +45,9 @@ import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
 import { runInSlices } from "../../../ports/time_slices.ts";
+import type { MemoryAdmission } from "../../memory/mod.ts";
+import { STREAM_OFFLINE } from "../limits/offline_streams.ts";
+import { mostMemoryOf, refusalOfMemory } from "../limits/publish_memory.ts";
 
 const encoder = new TextEncoder();
 /** Every header that makes a publish conditional has this prefix. */
@@ -68,6 +71,7 @@ export interface PublishDependencies extends UncapturedDependencies {
   readonly publisher: Publisher;
   readonly advisories: Pick<Advisories, "batchAbandoned">;
   readonly domain: string;
+  readonly memory?: MemoryAdmission | undefined;
   readonly serverLimits?: CapacityDependencies["serverLimits"];
   readonly storeLimits?: CapacityDependencies["storeLimits"];
   /** Buffers a publish while another server leads; absent on a standalone server. */
@@ -253,7 +257,8 @@ export class StreamPublishes implements PlainReplies {
     const size = storedSizeOf(received);
     const freesSpace = deleted !== undefined && deleted > size;
     const refusal = this.#refusalOf(stream, received) ??
-      (freesSpace ? undefined : refusalToGrow(this.#deps, stream, size));
+      (freesSpace ? undefined : refusalToGrow(this.#deps, stream, size)) ??
+      this.#refusalOfMemory(stream, endpoint, received, deleted);
     if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
     const message = admitPublish(machine, known, received);
     if (message === undefined) return publisher.replies.record(keyOf(endpoint, received));
@@ -269,6 +274,12 @@ export class StreamPublishes implements PlainReplies {
     }
     if (publisher.handleDeletion(channel, storedSubject(endpoint, message), message, !freesSpace)) return;
     this.#refuse(stream, endpoint, message, TOO_MANY_WAITING);
+  }
+
+  #refusalOfMemory(stream: Stream, endpoint: Endpoint, message: Inbound, deleted?: number): ApiError | undefined {
+    const { memory } = this.#deps;
+    if (memory === undefined || memory.admitsAtOnce(mostMemoryOf(memory, message))) return undefined;
+    return refusalOfMemory(memory, stream, storedSubject(endpoint, message), message, deleted);
   }
 
   #propose({ name, stream }: StreamChannel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {
@@ -339,6 +350,7 @@ export class StreamPublishes implements PlainReplies {
     const { headersStart, payloadStart, payloadEnd, subjectStart, subjectEnd } = message;
     const size = payloadEnd - headersStart;
     if (sealed) return ApiErrors.streamSealed;
+    if (stream.isOffline === true) return STREAM_OFFLINE;
     if (!contents.knowsSequences) {
       return notStored("the stream's messages could not be read when the server started");
     }

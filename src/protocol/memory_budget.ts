@@ -1,0 +1,132 @@
+/**
+ * How a server divides its memory. A fixed part is for the runtime. Of the rest, the budget is for everything that grows with
+ * clients or data, and buffers have what the budget does not use. All figures are estimates from counts, not measurements, so
+ * the same state takes the same part of the budget after a restart and on every node.
+ */
+import { assert } from "./assert.ts";
+
+const MB = 1024 * 1024;
+/** The runtime, the code, the young generation and the buffers of a fixed size. A node also has the Raft log's. */
+const STANDALONE_BASE = 56 * MB, NODE_BASE = 72 * MB;
+/** A smaller server collects garbage sooner, and so still has this much beyond its base. */
+const POOL_MIN = 16 * MB;
+/** The rest of the pool is for buffers and for garbage. */
+const BUDGET_SHARE = 0.8;
+
+/** What the store or the log holds. Every node of a cluster has it. */
+export const STATE_ITEMS = [
+  "indexes",
+  "message_ids",
+  "schedules",
+  "streams",
+  "consumers",
+  "pending_messages",
+  "sessions",
+  "messages",
+] as const;
+/** What ends with a connection to this server. */
+export const CLIENT_ITEMS = ["connections", "subscriptions"] as const;
+
+export type StateItem = typeof STATE_ITEMS[number];
+export type ClientItem = typeof CLIENT_ITEMS[number];
+/** In bytes. */
+export type StateMemory = Record<StateItem, number>;
+
+/**
+ * The share of the budget up to which each class of state is admitted: for the state alone, and together with the clients.
+ * Overwrites, acks, deletions and purges need no admission.
+ */
+const CEILINGS = {
+  /** A key, a stream, a channel or a session. */
+  addition: { alone: 0.8, together: 0.88 },
+  /** A further message of a known subject, so that queues work beside a bucket that is refused. */
+  message: { alone: 0.84, together: 0.91 },
+  /** A consumer, or a pending message, which a client may need to drain a stream. */
+  reader: { alone: 0.88, together: 0.94 },
+} as const;
+
+export type StateClass = keyof typeof CEILINGS;
+
+/** Clients take no more than the first share, and get the second whatever the state takes, so an operator can connect. */
+const CLIENTS_MAX = 0.8, CLIENTS_MIN = 0.1;
+/** With less room than this share, the server warns. */
+export const SHORT_SHARE = 0.2;
+
+/** What a node tells its leader, which knows the state. In bytes. */
+export interface MemoryReport {
+  readonly capacity: number;
+  readonly clients: number;
+}
+
+/** Returns by how much the state may grow in this class. It is negative above the ceiling. */
+export function roomForState({ capacity, clients }: MemoryReport, state: number, kind: StateClass): number {
+  const { alone, together } = CEILINGS[kind];
+  return Math.min(alone * capacity, together * capacity - clients) - state;
+}
+
+export function emptyStateMemory(): StateMemory {
+  return Object.fromEntries(STATE_ITEMS.map((item) => [item, 0])) as StateMemory;
+}
+
+export class MemoryBudget implements MemoryReport {
+  /** The memory beyond the base, of which the budget is a share. A start may fill it with state. */
+  readonly pool: number;
+  readonly capacity: number;
+  readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
+  /** Brings the state's figures up to date, if they are old. The streaming server sets it. */
+  refresh: () => void = () => {};
+  #items = emptyStateMemory();
+  #state = 0;
+
+  /** `limit` is the process's memory limit in bytes, or 0 if it is unknown. */
+  constructor(limit = 0, isClustered = false) {
+    this.pool = Math.max(POOL_MIN, (limit || Infinity) - (isClustered ? NODE_BASE : STANDALONE_BASE));
+    this.capacity = Math.floor(this.pool * BUDGET_SHARE);
+  }
+
+  get clients(): number {
+    return this.held.connections + this.held.subscriptions;
+  }
+
+  get state(): number {
+    return this.#state;
+  }
+
+  get items(): Readonly<Record<StateItem | ClientItem, number>> {
+    return { ...this.#items, ...this.held };
+  }
+
+  /** The part of its usual size that a buffer may have now. */
+  get bufferShare(): number {
+    return Math.max(1 - BUDGET_SHARE, 1 - (this.#state + this.clients) / this.pool);
+  }
+
+  /** Whether a refusal is near. */
+  get isShort(): boolean {
+    const room = Math.min(roomForState(this, this.#state, "addition"), this.#roomForClients);
+    return room < SHORT_SHARE * this.capacity;
+  }
+
+  setState(items: StateMemory): void {
+    this.#items = items;
+    this.#state = STATE_ITEMS.reduce((sum, item) => sum + items[item], 0);
+  }
+
+  /** Counts what a client has taken, or, if `bytes` is negative, released. */
+  hold(item: ClientItem, bytes: number): void {
+    this.held[item] += bytes;
+    assert(this.held[item] >= 0, "clients release no more memory than they have taken");
+  }
+
+  /** Whether a connection or a subscription of this size fits. */
+  admitsClient(bytes: number): boolean {
+    if (this.clients + bytes <= CLIENTS_MIN * this.capacity) return true;
+    this.refresh();
+    return bytes <= this.#roomForClients;
+  }
+
+  get #roomForClients(): number {
+    const { capacity } = this;
+    return Math.max(CLIENTS_MIN * capacity, Math.min(CLIENTS_MAX * capacity, capacity - this.#state)) - this.clients;
+  }
+}

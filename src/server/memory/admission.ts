@@ -1,0 +1,203 @@
+/**
+ * Admits state before it is committed, by the smallest budget among the members.
+ *
+ * Invariants:
+ * - What was admitted is counted from then on: as a debit until the next count, and then as state or as in flight.
+ * - Whatever frees memory, or takes none, is never refused.
+ * - Far from the limit, an admission is one subtraction.
+ */
+import type { Clock } from "../../ports/clock.ts";
+import { type Journal, NotCommitted } from "../../ports/journal.ts";
+import { StoreFailed } from "../../ports/store.ts";
+import { assert } from "../../protocol/assert.ts";
+import {
+  emptyStateMemory,
+  type MemoryBudget,
+  type MemoryReport,
+  roomForState,
+  SHORT_SHARE,
+  type StateClass,
+  type StateMemory,
+} from "../../protocol/memory_budget.ts";
+import type { Millis } from "../../protocol/units.ts";
+import { countMemory, type Machine, MEMORY_OF } from "../../streaming/mod.ts";
+
+/** A node holds an index up to three times: its own, that of a snapshot that it installs, and the snapshot's bytes. */
+const NODE_COPIES = 2;
+/** The state is counted again when this share of the budget has been admitted. */
+const DEBIT_SHARE = 1 / 32;
+/** The age up to which a count serves for a refusal, for a client, and for monitoring. */
+const REFUSAL_AGE: Millis = 50, CLIENT_AGE: Millis = 1_000, IDLE_AGE: Millis = 5_000;
+
+/** A commit was refused for the memory that it would take. Callers treat it like a full disk. */
+export class NoMemory extends NotCommitted {
+  constructor(text: string) {
+    super("store", text, { cause: new StoreFailed("refused", text) });
+  }
+}
+
+export interface AdmissionDependencies {
+  readonly budget: MemoryBudget;
+  readonly machine: Pick<Machine, "state" | "leading" | "limitPending" | "takeEffects">;
+  readonly journal: Pick<Journal, "memberMemory">;
+  readonly outbound: { perform(effects: ReturnType<Machine["takeEffects"]>): void };
+  readonly clock: Clock;
+  readonly clustered: boolean;
+  /** Whether the store keeps messages in memory. */
+  readonly holdsMessages?: boolean | undefined;
+}
+
+export class MemoryAdmission {
+  readonly budget: MemoryBudget;
+  readonly holdsMessages: boolean;
+  /** The requests that were refused since the start. */
+  refused = 0;
+  readonly #deps: AdmissionDependencies;
+  /** What a byte of an index, a message id or a schedule counts for. */
+  readonly #copies: number;
+  readonly #counters: ((sums: StateMemory) => void)[] = [];
+  #members: ReadonlyMap<string, MemoryReport> = new Map();
+  #countedAt: Millis = -Infinity;
+  /** Admitted since the last count, and the most that may be before the next. */
+  #debit = 0;
+  #credit: number;
+  /** Admitted for the commits in flight. */
+  #reserved = 0;
+  #isLimitingPending = false;
+  #hasLimitedPending = false;
+
+  constructor(deps: AdmissionDependencies) {
+    this.#deps = deps;
+    this.budget = deps.budget;
+    this.holdsMessages = deps.holdsMessages === true;
+    this.#copies = deps.clustered ? NODE_COPIES : 1;
+    this.#credit = deps.budget.capacity === Infinity ? Infinity : 0;
+    deps.budget.refresh = () => this.count(CLIENT_AGE);
+  }
+
+  /** Adds a part of the server whose memory the machine does not know. */
+  include(counter: (sums: StateMemory) => void): void {
+    this.#counters.push(counter);
+  }
+
+  /** Admits at most `bytes` of an index, unless the limit is near. The caller must then ask {@link refusalOf}. */
+  admitsAtOnce(bytes: number): boolean {
+    const counted = this.#copies * bytes;
+    if (this.#debit + counted > this.#credit && !(this.#countAgain() && counted <= this.#credit)) return false;
+    this.#debit += counted;
+    return true;
+  }
+
+  /** Admits `bytes` of an index, or returns why there is no room for them. */
+  refusalToIndex(kind: StateClass, bytes: number): string | undefined {
+    return this.refusalOf(kind, this.#copies * bytes);
+  }
+
+  /** Admits `bytes`, or returns why there is no room for them. The text may reach any account. */
+  refusalOf(kind: StateClass, bytes: number): string | undefined {
+    if (bytes <= 0) return undefined;
+    if (this.#debit + bytes > this.#credit) {
+      this.#countAgain();
+      const [room, node] = this.#leastRoom(kind);
+      if (bytes > room) return this.#refuse(node);
+    }
+    this.#debit += bytes;
+  }
+
+  /** Counts admitted bytes until the result is called, because a count does not see a commit in flight. */
+  reserve(bytes: number): () => void {
+    this.#debit = Math.max(0, this.#debit - bytes);
+    this.#credit -= bytes;
+    this.#reserved += bytes;
+    return () => {
+      this.#reserved -= bytes;
+      this.#debit += bytes;
+      this.#credit += bytes;
+      assert(this.#reserved >= 0, "a reservation is released once");
+    };
+  }
+
+  /** Messages have become pending. */
+  delivered(count: number): void {
+    if ((this.#debit += count * MEMORY_OF.pendingMessage) <= this.#credit || this.#isLimitingPending) return;
+    this.#isLimitingPending = true;
+    this.#deps.clock.soon(() => {
+      this.#isLimitingPending = false;
+      if (this.#countAgain()) this.#limitPending();
+    });
+  }
+
+  /** Something was removed, so the next decision needs a new count. */
+  freed(): void {
+    this.#countedAt = -Infinity;
+  }
+
+  /** Called about once a second. The clients of any member may have taken memory. */
+  maintain(): void {
+    if (this.budget.capacity === Infinity) return;
+    this.#credit = 0;
+    this.count(this.#hasLimitedPending ? CLIENT_AGE : IDLE_AGE);
+    if (this.#hasLimitedPending) this.#limitPending();
+  }
+
+  /** Whether a member has little room for state. */
+  get isShort(): boolean {
+    return this.#leastRoom("addition")[0] < SHORT_SHARE * this.budget.capacity;
+  }
+
+  /** What a start may still load. It exceeds what is admitted, so that the stores of earlier releases open too. */
+  get roomAtStart(): number {
+    this.count(0);
+    return this.budget.pool - this.budget.state;
+  }
+
+  /** Counts the state, unless the last count is younger than `age`. Returns whether it has. */
+  count(age: Millis): boolean {
+    const { budget, machine, journal, clock } = this.#deps;
+    const now = clock.now();
+    if (now - this.#countedAt < age) return false;
+    const sums = emptyStateMemory();
+    countMemory(machine.state, sums);
+    for (const counter of this.#counters) counter(sums);
+    for (const item of ["indexes", "message_ids", "schedules"] as const) sums[item] *= this.#copies;
+    budget.setState(sums);
+    this.#members = journal.memberMemory?.() ?? this.#members;
+    this.#countedAt = now;
+    this.#debit = 0;
+    this.#credit = Math.min(this.#leastRoom("addition")[0] / 2, DEBIT_SHARE * budget.capacity);
+    return true;
+  }
+
+  /** A debit is an upper bound, so a large one must not cause a refusal. */
+  #countAgain(): boolean {
+    return this.count(this.#debit > DEBIT_SHARE * this.budget.capacity / 8 ? 0 : REFUSAL_AGE);
+  }
+
+  /** Returns the least room among the members, and its node unless that is this one. */
+  #leastRoom(kind: StateClass): [number, string | undefined] {
+    const state = this.budget.state + this.#debit + this.#reserved;
+    let least: [number, string | undefined] = [roomForState(this.budget, state, kind), undefined];
+    for (const [node, report] of this.#members) {
+      const room = roomForState(report, state, kind);
+      if (room < least[0]) least = [room, node];
+    }
+    return least;
+  }
+
+  /** Subscriptions get a limit only while one of them could take the rest of the room before the next count. */
+  #limitPending(): void {
+    const { machine, outbound, budget } = this.#deps;
+    const [room] = this.#leastRoom("reader");
+    const isNear = machine.leading && room < 4 * DEBIT_SHARE * budget.capacity;
+    if (!isNear && !this.#hasLimitedPending) return;
+    this.#hasLimitedPending = isNear;
+    machine.limitPending(isNear ? Math.max(0, Math.floor(room / MEMORY_OF.pendingMessage)) : Infinity);
+    outbound.perform(machine.takeEffects());
+  }
+
+  #refuse(node: string | undefined): string {
+    this.refused++;
+    const whose = node === undefined ? "the server" : `node ${JSON.stringify(node)}`;
+    return `insufficient memory: ${whose} has no room for more state; purge or delete streams, or give it more memory`;
+  }
+}

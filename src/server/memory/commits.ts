@@ -1,0 +1,90 @@
+/** Admits the commits that define or load something, whichever component proposes them. */
+import type { Journal } from "../../ports/journal.ts";
+import type { StateClass } from "../../protocol/memory_budget.ts";
+import type { Operation } from "../../protocol/operations/operations.ts";
+import { isLater } from "../../protocol/units.ts";
+import { MEMORY_OF, memoryOfDefinition, type State } from "../../streaming/mod.ts";
+import { type MemoryAdmission, NoMemory } from "./admission.ts";
+
+/** A larger consumer is not needed to drain a stream. */
+const READER_BYTES = 16 * 1024;
+/** An update may lengthen a configuration by this much without admission, so that limits can always be lowered. */
+const UPDATE_BYTES = 1024;
+/** The most that a loaded message is taken to add to an index, as a share of its record. The next count corrects it. */
+const INDEX_SHARE = 1 / 2;
+
+const FREEING: ReadonlySet<Operation["kind"]> = new Set(
+  ["purge", "delete channel", "delete consumer", "delete message", "disconnect", "unsubscribe"] as const,
+);
+
+interface CommitDependencies {
+  readonly machine: { readonly state: State };
+  /** The channels of the store. One that the state lacks is committed again after a failure, and takes memory already. */
+  readonly stored: ReadonlyMap<string, unknown>;
+  readonly memory: MemoryAdmission;
+}
+
+/** Wraps the journal's `commit`. A publish is admitted by its proposer, which can refuse each message on its own. */
+export function admitCommits(journal: Journal, deps: CommitDependencies): void {
+  const commit = journal.commit.bind(journal);
+  const { memory } = deps;
+  journal.commit = (operations) => {
+    let bytes = 0, kind: StateClass = "reader", frees = false;
+    for (const operation of operations) {
+      if (operation.kind === "publish") continue;
+      frees ||= FREEING.has(operation.kind);
+      const growth = growthOf(operation, deps);
+      if (growth > 0 && !isForReader(operation, growth)) kind = "addition";
+      bytes += growth;
+    }
+    if (bytes === 0 && !frees) return commit(operations);
+    // A follower leaves the request to the leader.
+    const refusal = journal.mayServe ? memory.refusalOf(kind, bytes) : undefined;
+    if (refusal !== undefined) return Promise.reject(new NoMemory(refusal));
+    const release = memory.reserve(bytes);
+    const end = () => {
+      release();
+      if (frees) memory.freed();
+    };
+    let outcomes: ReturnType<Journal["commit"]> | undefined;
+    try {
+      return outcomes = commit(operations);
+    } finally {
+      if (outcomes !== undefined && isLater(outcomes)) outcomes.then(end, end);
+      else end();
+    }
+  };
+}
+
+function isForReader({ kind }: Operation, growth: number): boolean {
+  return (kind === "set consumer" || kind === "subscribe" || kind === "connect") && growth <= READER_BYTES;
+}
+
+function growthOf(operation: Operation, { machine: { state }, stored }: CommitDependencies): number {
+  switch (operation.kind) {
+    case "connect":
+      return state.clients.has(operation.clientId) ? 0 : MEMORY_OF.stanClient;
+    case "subscribe":
+      return MEMORY_OF.subscription;
+    case "create channel":
+      return stored.has(operation.channel) ? 0 : MEMORY_OF.channel;
+    case "set stream":
+      return definedBy(operation.config, state.channels.get(operation.channel)?.stream?.config, MEMORY_OF.stream);
+    case "set consumer": {
+      const present = state.channels.get(operation.channel)?.consumers.get(operation.consumer)?.config;
+      return definedBy(operation.config, present, MEMORY_OF.subscription + MEMORY_OF.consumer);
+    }
+    case "begin load":
+      return MEMORY_OF.stream;
+    case "load messages":
+      return Math.ceil(INDEX_SHARE * operation.records.length) + operation.ids.length;
+    default:
+      return 0;
+  }
+}
+
+function definedBy(text: string, present: object | undefined, base: number): number {
+  if (present === undefined) return base + memoryOfDefinition(text);
+  const growth = memoryOfDefinition(text) - memoryOfDefinition(JSON.stringify(present));
+  return growth > UPDATE_BYTES ? growth : 0;
+}

@@ -1,0 +1,11 @@
+/**
+ * Keeps the state within the memory budget of `protocol/memory_budget.ts`. `admission.ts` decides what may be added,
+ * `commits.ts` asks it for each commit that defines something, `expired_ids.ts` frees message ids, and `warnings.ts` tells
+ * the operator.
+ *
+ * This folder must not know requests, nor how a journal commits.
+ */
+export { MemoryAdmission, NoMemory } from "./admission.ts";
+export { admitCommits } from "./commits.ts";
+export { forgetExpiredIds } from "./expired_ids.ts";
+export { memoryWarnings, shortageText } from "./warnings.ts";

@@ -1,0 +1,33 @@
+/** Tells the operator that memory is short, and what takes it. The texts can name any account's streams. */
+import { formatBytes } from "../../protocol/measures.ts";
+import type { MemoryBudget } from "../../protocol/memory_budget.ts";
+import { memoryOfMessages, type State, type Stream } from "../../streaming/mod.ts";
+
+/** An item or a stream is named if it takes this share of what is in use. */
+const NAMED_SHARE = 0.1;
+
+export function memoryWarnings(budget: MemoryBudget, state: State): string[] {
+  const [offline, ...others] = state.streams.values().map(({ stream }) => stream).filter(({ isOffline }) => isOffline);
+  const more = others.length === 0 ? "" : `, like ${others.length} more`;
+  return [
+    ...offline === undefined ? [] : [`${nameOf(offline)} is offline${more}: its index does not fit into the memory`],
+    ...budget.isShort ? [shortageText(budget, state)] : [],
+  ];
+}
+
+export function shortageText({ state, clients, capacity, items }: MemoryBudget, { streams }: State): string {
+  const used = state + clients;
+  const parts = Object.entries(items).filter(([, bytes]) => bytes >= NAMED_SHARE * used).sort((a, b) => b[1] - a[1])
+    .map(([item, bytes]) => `${item.replace("_", " ")} ${formatBytes(bytes)}`);
+  let largest: Stream | undefined, most = NAMED_SHARE * used;
+  for (const { stream } of streams.values()) {
+    const bytes = memoryOfMessages(stream);
+    if (bytes > most) [largest, most] = [stream, bytes];
+  }
+  return `the memory budget is almost used up, with ${formatBytes(used)} of ${formatBytes(capacity)}: ` +
+    parts.join(", ") + (largest === undefined ? "" : `; ${nameOf(largest)} takes the most`);
+}
+
+function nameOf({ account, config: { name } }: Stream): string {
+  return `stream ${JSON.stringify(name)}${account === "" ? "" : ` of account ${JSON.stringify(account)}`}`;
+}

@@ -1,0 +1,77 @@
+/** Estimates the memory that the state takes. `deno task bench limits` compares these figures with a process's growth. */
+import type { StateMemory } from "../protocol/memory_budget.ts";
+import { tokenCount } from "../protocol/subjects/subjects.ts";
+import { type Context, isFull, PENDING_UNLIMITED, type State, type Stream } from "./core/mod.ts";
+
+/** In bytes. Each includes what the server and the store keep for it. */
+export const MEMORY_OF = {
+  channel: 12_000,
+  /** Beyond its channel. */
+  stream: 12_000,
+  stanClient: 1_500,
+  subscription: 2_000,
+  /** Beyond its subscription. */
+  consumer: 4_500,
+  pendingMessage: 150,
+  schedule: 90,
+  counter: 200,
+  /** A token of a subject or a filter is a node in several tries. */
+  token: 256,
+} as const;
+
+/** The figures of a stream and a consumer include this many tokens. */
+const USUAL_TOKENS = 64;
+/** A subscription may always have this many messages pending. */
+const PENDING_MIN = 16;
+
+const definitions = new WeakMap<object, number>();
+
+/** Returns what the configuration of a stream or a consumer takes, given its JSON. */
+export function memoryOfDefinition(text: string): number {
+  return text.length + MEMORY_OF.token * Math.max(0, tokenCount(text) - USUAL_TOKENS);
+}
+
+function memoryOfConfig(config: object): number {
+  let bytes = definitions.get(config);
+  if (bytes === undefined) definitions.set(config, bytes = memoryOfDefinition(JSON.stringify(config)));
+  return bytes;
+}
+
+/** Returns what a stream's messages take: its index, its message ids and its schedules. */
+export function memoryOfMessages(stream: Stream): number {
+  return memoryOfIndex(stream) + stream.ids.memory + MEMORY_OF.schedule * (stream.schedules?.size ?? 0);
+}
+
+function memoryOfIndex({ index, counters }: Stream): number {
+  return (index?.memory ?? 0) + MEMORY_OF.counter * counters.size;
+}
+
+/** Adds the state's memory to `sums`. It visits each channel and each subscription once. */
+export function countMemory({ channels, clients }: State, sums: StateMemory): void {
+  sums.sessions += MEMORY_OF.stanClient * clients.size;
+  for (const { stream, subscriptions, consumers } of channels.values()) {
+    sums.streams += MEMORY_OF.channel;
+    sums.consumers += MEMORY_OF.subscription * subscriptions.size;
+    for (const { pending } of subscriptions.values()) sums.pending_messages += MEMORY_OF.pendingMessage * pending.size;
+    if (stream === undefined) continue;
+    for (const { config } of consumers.values()) sums.consumers += MEMORY_OF.consumer + memoryOfConfig(config);
+    sums.streams += MEMORY_OF.stream + memoryOfConfig(stream.config);
+    sums.indexes += memoryOfIndex(stream);
+    sums.message_ids += stream.ids.memory;
+    sums.schedules += MEMORY_OF.schedule * (stream.schedules?.size ?? 0);
+  }
+}
+
+/** Lets each subscription have `more` messages pending than it has now. Each ack still makes room for a delivery. */
+export function limitPending(context: Context, more: number): void {
+  for (const channel of context.state.channels.values()) {
+    for (const subscription of channel.subscriptions.values()) {
+      const { pending, pendingMax, maxInFlight, consumer } = subscription;
+      const wasHeld = pendingMax < maxInFlight && isFull(subscription);
+      subscription.pendingMax = Math.min(Math.max(PENDING_MIN, pending.size + more), PENDING_UNLIMITED);
+      if (!wasHeld || subscription.pendingMax <= pendingMax) continue;
+      context.askMore(channel);
+      if (consumer !== undefined) context.askDispatch(consumer);
+    }
+  }
+}
