@@ -1,0 +1,114 @@
+/**
+ * Measures what a server holds under a memory limit. Each item grows until it is refused, and then all grow together. The
+ * servers are killed and started again, a node catches up from a snapshot, and a removal must make room. A run fails if the
+ * kernel kills a process. Needs Linux and root. `STREAMING_SERVER` names another program, such as a binary.
+ *
+ *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [together] [estimates]
+ *
+ * Without a word of a kind, all of that kind run. `estimates` compares the budget's figures with the growth of the process,
+ * which takes two idle periods per item.
+ */
+import { MB, sleep } from "./growth/usage.ts";
+import { type Item, ITEMS, keyOf } from "./limits/items.ts";
+import { type Deployment, Site } from "./limits/site.ts";
+
+const SIZES = { "64": [1, 64], "128": [1, 128], "cluster": [3, 128] } as const;
+/** More entries than a snapshot leaves in the log. */
+const ENTRIES_FOR_SNAPSHOT = 25_000;
+/** An idle server has collected its garbage after this long. */
+const IDLE_TIME = 45_000;
+const ESTIMATE_ERROR = 0.25;
+const USED = "nss_memory_used_bytes", APPLIED = "nss_raft_applied_index";
+
+function chosen<T extends string>(words: readonly T[]): readonly T[] {
+  const given = words.filter((word) => Deno.args.includes(word));
+  return given.length > 0 ? given : words;
+}
+
+/** Grows the items in turns, until each is refused or `isEnough`. */
+async function grow(site: Site, counts: Map<Item, number>, isEnough = async () => false): Promise<void> {
+  for (const growing = new Set(counts.keys()); growing.size > 0 && !await isEnough();) {
+    for (const item of growing) {
+      const count = counts.get(item)!;
+      if (await item.add(site, count)) counts.set(item, count + item.step);
+      else growing.delete(item);
+    }
+  }
+}
+
+async function prepared(site: Site, items: readonly Item[]): Promise<Map<Item, number>> {
+  await site.start();
+  for (const item of items) await item.prepare?.(site);
+  return new Map(items.map((item) => [item, 0]));
+}
+
+/** A node that has almost all of the state replaces it by a snapshot. */
+async function catchUp(site: Site): Promise<void> {
+  await site.kill(2);
+  const overwrite = () => site.nats.request(keyOf(0), "2", { timeout: 10_000 });
+  await site.until(async () => "seq" in (await overwrite()).json<object>());
+  for (let i = 0; i < ENTRIES_FOR_SNAPSHOT; i++) await overwrite();
+  const applied = await site.metric(APPLIED);
+  await site.start();
+  await site.until(async () => await site.metric(APPLIED, 2) >= applied);
+}
+
+async function capacityOf(site: Site, items: readonly Item[]): Promise<string> {
+  const counts = await prepared(site, items);
+  await grow(site, counts);
+  if (items.some(({ isStored }) => isStored)) {
+    if (site.deployment.nodes > 1 && items.length === 1 && items[0]?.name === "keys") await catchUp(site);
+    const applied = await site.metric(APPLIED);
+    await site.kill();
+    await site.start();
+    for (let node = 0; node < site.deployment.nodes; node++) {
+      await site.until(async () => await site.metric(APPLIED, node) >= applied);
+    }
+    const { offline } = (await site.nats.request("$JS.API.STREAM.LIST", "", { timeout: 60_000 })).json<{ offline?: object }>();
+    if (offline !== undefined) throw new Error(`offline after a restart: ${Object.keys(offline)}`);
+  }
+  for (const item of items) await item.free(site);
+  const [first] = items;
+  await site.until(() => first!.add(site, 0));
+  return `${items.length === 1 ? counts.get(first!)!.toLocaleString("en-US") : "refused"} (peak ${site.peak | 0} MB)`;
+}
+
+async function estimateOf(site: Site, [item]: readonly Item[]): Promise<string> {
+  const counts = await prepared(site, [item!]);
+  const budget = await site.metric("nss_memory_budget_bytes");
+  const settled = async () => {
+    await site.metric(USED);
+    await sleep(IDLE_TIME);
+    return [site.memories[0]! * MB, await site.metric(USED), counts.get(item!)!] as const;
+  };
+  await grow(site, counts, async () => await site.metric(USED) > budget / 10);
+  const before = await settled();
+  await grow(site, counts);
+  const after = await settled();
+  const [measured, estimated] = [0, 1].map((i) => Math.round((after[i]! - before[i]!) / (after[2] - before[2])));
+  const text = `estimated ${estimated} B, measured ${measured} B (peak ${site.peak | 0} MB)`;
+  if (Math.abs(estimated! / measured! - 1) > ESTIMATE_ERROR) throw new Error(text);
+  return text;
+}
+
+let hasFailed = false;
+const isEstimating = Deno.args.includes("estimates");
+for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
+  for (const transport of chosen(["plain", "tls"])) {
+    const [nodes, megabytes] = SIZES[size];
+    const deployment: Deployment = { nodes, megabytes, isSecure: transport === "tls" };
+    for (const name of chosen([...ITEMS.map(({ name }) => name), ...isEstimating ? [] : ["together"]])) {
+      const site = new Site(deployment);
+      const run = (isEstimating ? estimateOf : capacityOf)(site, ITEMS.filter((item) => [item.name, "together"].includes(name)));
+      run.catch(() => {});
+      const result = await Promise.race([run, site.failed]).catch(async (error) => {
+        hasFailed = true;
+        const cause = await Promise.race([site.failed.catch((cause) => cause), sleep(500)]) ?? error;
+        return `FAILED at ${site.peak | 0} MB: ${cause.message}`;
+      });
+      await site.end();
+      console.log(`${nodes} × ${megabytes} MB, ${transport}, ${name}: ${result}`);
+    }
+  }
+}
+Deno.exit(hasFailed ? 1 : 0);
