@@ -1,5 +1,11 @@
 /** What admin commands need from the MQTT broker. */
-import type { RetainedDetails, RetainedList, SessionDetails, SessionView } from "../protocol/monitoring/mqtt_views.ts";
+import type {
+  RetainedDetails,
+  RetainedList,
+  RetainedRange,
+  SessionDetails,
+  SessionView,
+} from "../protocol/monitoring/mqtt_views.ts";
 import type { Refusal } from "../protocol/operations/outcomes.ts";
 
 /** Each call rejects with NotCommitted `busy` if the broker restarts first, and with StoreFailed. */
@@ -9,7 +15,7 @@ export interface AccountInspector {
   /** Closes the connection, publishes the will and drops the queue. Resolves to whether the session existed. */
   removeSession(clientId: string, id: number | undefined): Promise<boolean | Refusal>;
   /** Without a filter it lists all, also those whose topic begins with `$`. */
-  retained(filter: string | undefined): Promise<RetainedList | Refusal>;
+  retained(filter: string | undefined, range?: RetainedRange): Promise<RetainedList | Refusal>;
   retainedMessage(topic: string): Promise<RetainedDetails | undefined>;
   /** Resolves to the number of removed messages. Subscribers are not told. */
   removeRetained(filter: string, before: number): Promise<number | Refusal>;

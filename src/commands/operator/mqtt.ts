@@ -3,12 +3,15 @@ import { base64Of } from "../../protocol/bytes/bytes.ts";
 import type {
   RetainedDetails,
   RetainedList,
+  RetainedRange,
+  RetainedView,
   SessionDetails,
   SessionView,
 } from "../../protocol/monitoring/mqtt_views.ts";
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 
 const options = { account: "value" } as const;
 const ACCOUNT = "[--account <name>]";
@@ -22,8 +25,19 @@ function sessionOf(call: Invocation): Promise<{ session: SessionDetails } & Pick
   return call.admin.ask("session.info", { account: call.option("account"), client: call.words[0] });
 }
 
-function retainedOf(call: Invocation, limit?: number): Promise<RetainedList & { readonly total: number }> {
-  return call.admin.ask("retained.ls", { account: call.option("account"), filter: call.words[0], limit });
+function retainedOf(call: Invocation, range: RetainedRange): Promise<RetainedList> {
+  return call.admin.ask("retained.ls", { account: call.option("account"), filter: call.words[0], ...range });
+}
+
+/** A message that is replaced meanwhile moves to the last page. An earlier release replies with one page. */
+async function allRetained(call: Invocation): Promise<RetainedView[]> {
+  const byTopic = new Map<string, RetainedView>();
+  for (let from: number | undefined = 0; from !== undefined;) {
+    const { messages, next }: RetainedList = await retainedOf(call, { from });
+    for (const message of messages) byTopic.set(message.topic, message);
+    from = next;
+  }
+  return [...byTopic.values()].sort((a, b) => byBytes(a.topic, b.topic));
 }
 
 const SESSION_VERBS: readonly Verb[] = [{
@@ -79,7 +93,7 @@ const RETAINED_VERBS: readonly Verb[] = [{
   options,
   words: [0, 1],
   async run(call) {
-    const { messages } = await retainedOf(call);
+    const messages = await allRetained(call);
     const text = table(["TOPIC", "STORED BYTES"], messages.map(({ topic, stored_bytes }) => [topic, stored_bytes]));
     call.tell(messages, messages.length === 0 ? "there are no retained messages" : text);
   },
@@ -108,7 +122,7 @@ const RETAINED_VERBS: readonly Verb[] = [{
   words: [1, 1],
   async run(call) {
     const [filter = ""] = call.words;
-    const { total, before } = await retainedOf(call, 0);
+    const { total, before } = await retainedOf(call, { limit: 0 });
     if (total === 0) throw new CommandFailed(`no retained message matches ${shown(filter)}`);
     call.confirm(`Remove ${total} retained messages of ${shown(filter)}?`);
     const request = { account: call.option("account"), filter, before };

@@ -13,7 +13,7 @@ export function table(titles: readonly string[], rows: readonly (readonly (strin
     titles,
     ...rows.map((row) => row.map((cell) => typeof cell === "string" ? shown(cell) : String(cell))),
   ];
-  const widths = titles.map((_, column) => Math.max(...lines.map((line) => line[column]!.length)));
+  const widths = titles.map((_, column) => lines.reduce((most, line) => Math.max(most, line[column]!.length), 0));
   const isNumber = titles.map((_, column) => rows.length > 0 && rows.every((row) => typeof row[column] === "number"));
   return lines.map((line) => {
     const cells = line.map((cell, column) =>

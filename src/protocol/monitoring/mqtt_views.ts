@@ -41,4 +41,14 @@ export interface RetainedList {
   readonly messages: readonly RetainedView[];
   /** Every listed message has a lower sequence. A removal passes it on, so that its repetition spares newer ones. */
   readonly before: number;
+  /** The matching messages, listed or not. */
+  readonly total: number;
+  /** The `from` of the next page, if there is one. */
+  readonly next?: number | undefined;
+}
+
+/** Which retained messages are listed: a page in the order of storage, or the first `limit` by topic. By default all. */
+export interface RetainedRange {
+  readonly from?: number | undefined;
+  readonly limit?: number | undefined;
 }

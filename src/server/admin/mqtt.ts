@@ -42,10 +42,11 @@ export function mqttCommands({ mqtt }: MqttDependencies): AdminHandlers {
     }),
     "retained.ls": inAccount(async (inspector, request) => {
       const filter = request.has("filter") ? request.text("filter") : undefined;
-      const list = await inspector?.retained(filter) ?? { messages: [], before: 0 };
+      const range = { from: request.wholeIfAny("from"), limit: request.wholeIfAny("limit") };
+      const list = await inspector?.retained(filter, range) ?? { messages: [], before: 0, total: 0 };
       if ("kind" in list) return list;
-      const items = list.messages.toSorted((a, b) => byBytes(a.topic, b.topic)).slice(0, request.wholeIfAny("limit"));
-      return { kind: "list", name: "messages", items, what: { total: list.messages.length, before: list.before } };
+      const { messages: items, ...what } = list;
+      return { kind: "list", name: "messages", items, what };
     }),
     "retained.message": inAccount(async (inspector, request) => {
       const details = await inspector?.retainedMessage(request.text("topic"));

@@ -2,18 +2,28 @@
 import type { AccountInspector } from "../../ports/mqtt_inspection.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { NEVER_EXPIRES, NOTHING, parseFilter, subjectOfTopic, topicOfSubject } from "../../protocol/mqtt/mod.ts";
-import type { SessionDetails, SessionView } from "../../protocol/monitoring/mqtt_views.ts";
+import type {
+  RetainedList,
+  RetainedRange,
+  RetainedView,
+  SessionDetails,
+  SessionView,
+} from "../../protocol/monitoring/mqtt_views.ts";
 import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Kind } from "./records.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
+import { byBytes } from "../../protocol/bytes/text.ts";
 
 /** Runs a task, and resolves to its result when everything that it has seen or changed is committed. */
 export type Run = <T>(task: (parts: AccountParts, sessions: Sessions) => Awaitable<T>) => Promise<T>;
 
 const PREFIX = `${Kind.retained}.`;
+
+/** Each page searches all retained messages, so a long list has no more pages than this. */
+const PAGES = 32, PAGE_MIN = 5_000;
 
 export function inspectorOf(run: Run): AccountInspector {
   return {
@@ -32,17 +42,10 @@ export function inspectorOf(run: Run): AccountInspector {
         await sessions.remove(session);
         return true;
       }),
-    retained: (filter) =>
+    retained: (filter, range = {}) =>
       run(async (parts) => {
         const found = await recordsOf(parts, filter);
-        if (!Array.isArray(found)) return found;
-        const pauses = new Pauses(parts.clock);
-        const messages = [];
-        for (const [sequence, subject] of found) {
-          messages.push({ topic: topicOfSubject(subject) ?? subject, stored_bytes: parts.log.index.sizeAt(sequence) });
-          if (pauses.isDue) await pauses.pause();
-        }
-        return { messages, before: parts.log.next };
+        return Array.isArray(found) ? await listOf(parts, found, range) : found;
       }),
     retainedMessage: (topic) =>
       run(async ({ log, retained }) => {
@@ -58,9 +61,10 @@ export function inspectorOf(run: Run): AccountInspector {
       run(async (parts) => {
         const found = await recordsOf(parts, filter);
         if (!Array.isArray(found)) return found;
-        const doomed = found.filter(([sequence]) => sequence < before);
+        const doomed = found.filter((sequence) => sequence < before);
         const pauses = new Pauses(parts.clock);
-        for (const [, subject] of doomed) {
+        for (const sequence of doomed) {
+          const subject = subjectOf(parts, sequence);
           parts.retained.set({
             subject,
             payload: NOTHING,
@@ -81,16 +85,45 @@ export function inspectorOf(run: Run): AccountInspector {
 async function recordsOf(
   { log, retained }: AccountParts,
   filter: string | undefined,
-): Promise<[Sequence, subject: string][] | Refusal> {
+): Promise<Sequence[] | Refusal> {
   const parsed = filter === undefined ? undefined : parseFilter(filter);
   if (filter !== undefined && parsed?.group !== "") {
     return { kind: "refused", text: `${JSON.stringify(filter)} is not a topic filter, e.g. home/+/state or home/#` };
   }
   if (retained.hasUncommitted) await log.settled();
-  const sequences = parsed === undefined
-    ? [...log.index.subjects(`${PREFIX}>`)].map(({ last }) => last).filter((last) => !log.isRemoving(last))
-    : retained.matching(parsed.pattern);
-  return sequences.map((sequence) => [sequence, log.index.subjectAt(sequence)?.name.slice(PREFIX.length) ?? ""]);
+  if (parsed !== undefined) return retained.matching(parsed.pattern);
+  const sequences: Sequence[] = [];
+  for (const { last } of log.index.subjects(`${PREFIX}>`)) if (!log.isRemoving(last)) sequences.push(last);
+  return sequences.sort((a, b) => a - b);
+}
+
+function subjectOf({ log }: AccountParts, sequence: Sequence): string {
+  return log.index.subjectAt(sequence)?.name.slice(PREFIX.length) ?? "";
+}
+
+/** `found` is ascending. With a range, the memory of the list does not grow with the number of messages. */
+async function listOf(
+  parts: AccountParts,
+  found: Sequence[],
+  { from, limit = Infinity }: RetainedRange,
+): Promise<RetainedList> {
+  const pauses = new Pauses(parts.clock);
+  const rest = from === undefined ? found : found.filter((sequence) => sequence >= from);
+  const count = limit === 0
+    ? 0
+    : from === undefined
+    ? rest.length
+    : Math.max(PAGE_MIN, Math.ceil(found.length / PAGES));
+  const first = (views: RetainedView[]) => views.sort((a, b) => byBytes(a.topic, b.topic)).slice(0, limit);
+  let messages: RetainedView[] = [];
+  for (const sequence of rest.slice(0, count)) {
+    const subject = subjectOf(parts, sequence);
+    messages.push({ topic: topicOfSubject(subject) ?? subject, stored_bytes: parts.log.index.sizeAt(sequence) });
+    if (messages.length >= 2 * limit + PAGE_MIN) messages = first(messages);
+    if (pauses.isDue) await pauses.pause();
+  }
+  const next = from === undefined ? undefined : rest[count];
+  return { messages: first(messages), before: parts.log.next, total: found.length, next };
 }
 
 export function viewOf(account: string, { id, record, peer, subscriptions, queue }: Session): SessionView {
