@@ -10,7 +10,7 @@ const SECOND: Millis = 1_000;
 const LINES_PER_SECOND = 100;
 const LENGTH_MAX = 512;
 /** The reason comes from the store, the system or another node, and is only text by now. */
-const LACK_OF_SPACE = /no space left/i;
+const LACK_OF_SPACE = /no space left|insufficient memory/i;
 /** A lack of space is over once it has caused no refusal for this long. */
 const SHORTAGE_END: Millis = 600_000;
 
@@ -52,7 +52,7 @@ export class LimitedLog {
     }
   }
 
-  /** As {@link error}. A full disk refuses every client for as long as it lasts, so only its first refusal is logged. */
+  /** As {@link error}. A full disk or memory refuses every client for as long as it lasts, so only its first refusal is logged. */
   refusal(reason: string, lines: () => string | readonly string[]): void {
     if (!LACK_OF_SPACE.test(reason)) return this.error(lines);
     const now = this.#clock.now();

@@ -21,7 +21,7 @@ import { HealthMonitor, type Place } from "./health_monitor.ts";
 import { UserBus } from "./user_bus.ts";
 import type { Broker } from "./mqtt/mod.ts";
 import { MemoryBudget } from "../protocol/memory_budget.ts";
-import { admitCommits, MemoryAdmission, memoryWarnings } from "./memory/mod.ts";
+import { MemoryAdmission, memoryWarnings } from "./memory/mod.ts";
 
 /** What a publish in flight is taken to add to an index: a new key. */
 const UNSTORED_MESSAGE_BYTES = 110;
@@ -71,7 +71,6 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const outbound = new Outbound({ bus, journal, recorder, timers, clock, log, delivered });
   const { memory: budget = new MemoryBudget() } = deps;
   const memory: MemoryAdmission = new MemoryAdmission({ budget, machine, journal, outbound, clock, ...settings });
-  admitCommits(journal, { machine, stored: recorder.channels, memory });
   const reader = new MessageReader({ machine, recorder, journal, losses: core.losses, clock, log });
   const common = {
     ...{ machine, recorder, reader, journal, outbound, bus },

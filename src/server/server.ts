@@ -33,7 +33,7 @@ import { initialState, newestTimestamp, recordAccount, recoverStore, type StoreR
 import type { Broker } from "./mqtt/mod.ts";
 import { messageOf } from "../protocol/errors.ts";
 import type { MemoryBudget } from "../protocol/memory_budget.ts";
-import { forgetExpiredIds, shortageText } from "./memory/mod.ts";
+import { admittedCommit, forgetExpiredIds, shortageText } from "./memory/mod.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -104,7 +104,13 @@ export class StreamingServer {
     this.machine = new Machine(machineSettings, initialState(found.recovered, this.recorder, settings, log));
     const { machine, recorder } = this;
     if (!clustered) machine.state.time = decodeTimeRecord(found.info.time ?? "");
-    const journal = this.journal = withCommit(found.journal, this.#commitTo(found.journal));
+    const admitting = {
+      machine,
+      stored: recorder.channels,
+      journal: found.journal,
+      admission: () => this.#parts.memory,
+    };
+    const journal = this.journal = withCommit(found.journal, admittedCommit(this.#commitTo(found.journal), admitting));
     this.#timeRecorder = new TimeRecorder(journal, machine, clock);
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);

@@ -13,8 +13,8 @@ import { type Item, ITEMS, keyOf } from "./limits/items.ts";
 import { type Deployment, Site } from "./limits/site.ts";
 
 const SIZES = { "64": [1, 64], "128": [1, 128], "cluster": [3, 128] } as const;
-/** More entries than a snapshot leaves in the log. */
-const ENTRIES_FOR_SNAPSHOT = 25_000;
+/** Together they are more than a snapshot leaves in the log. */
+const OVERWRITES = 400, LARGE_VALUE = new Uint8Array(400_000);
 /** An idle server has collected its garbage after this long. */
 const IDLE_TIME = 45_000;
 const ESTIMATE_ERROR = 0.25;
@@ -45,9 +45,9 @@ async function prepared(site: Site, items: readonly Item[]): Promise<Map<Item, n
 /** A node that has almost all of the state replaces it by a snapshot. */
 async function catchUp(site: Site): Promise<void> {
   await site.kill(2);
-  const overwrite = () => site.nats.request(keyOf(0), "2", { timeout: 10_000 });
+  const overwrite = () => site.nats.request(keyOf(0), LARGE_VALUE, { timeout: 30_000 });
   await site.until(async () => "seq" in (await overwrite()).json<object>());
-  for (let i = 0; i < ENTRIES_FOR_SNAPSHOT; i++) await overwrite();
+  for (let i = 0; i < OVERWRITES; i++) await overwrite();
   const applied = await site.metric(APPLIED);
   await site.start();
   await site.until(async () => await site.metric(APPLIED, 2) >= applied);
@@ -64,7 +64,9 @@ async function capacityOf(site: Site, items: readonly Item[]): Promise<string> {
     for (let node = 0; node < site.deployment.nodes; node++) {
       await site.until(async () => await site.metric(APPLIED, node) >= applied);
     }
-    const { offline } = (await site.nats.request("$JS.API.STREAM.LIST", "", { timeout: 60_000 })).json<{ offline?: object }>();
+    const { offline } = (await site.nats.request("$JS.API.STREAM.LIST", "", { timeout: 60_000 })).json<
+      { offline?: object }
+    >();
     if (offline !== undefined) throw new Error(`offline after a restart: ${Object.keys(offline)}`);
   }
   for (const item of items) await item.free(site);
@@ -99,7 +101,10 @@ for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
     const deployment: Deployment = { nodes, megabytes, isSecure: transport === "tls" };
     for (const name of chosen([...ITEMS.map(({ name }) => name), ...isEstimating ? [] : ["together"]])) {
       const site = new Site(deployment);
-      const run = (isEstimating ? estimateOf : capacityOf)(site, ITEMS.filter((item) => [item.name, "together"].includes(name)));
+      const run = (isEstimating ? estimateOf : capacityOf)(
+        site,
+        ITEMS.filter((item) => [item.name, "together"].includes(name)),
+      );
       run.catch(() => {});
       const result = await Promise.race([run, site.failed]).catch(async (error) => {
         hasFailed = true;

@@ -1,5 +1,5 @@
 /** Admits the commits that define or load something, whichever component proposes them. */
-import type { Journal } from "../../ports/journal.ts";
+import type { Commit, Journal } from "../../ports/journal.ts";
 import type { StateClass } from "../../protocol/memory_budget.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
 import { isLater } from "../../protocol/units.ts";
@@ -21,14 +21,13 @@ interface CommitDependencies {
   readonly machine: { readonly state: State };
   /** The channels of the store. One that the state lacks is committed again after a failure, and takes memory already. */
   readonly stored: ReadonlyMap<string, unknown>;
-  readonly memory: MemoryAdmission;
+  readonly journal: Pick<Journal, "mayServe">;
+  readonly admission: () => MemoryAdmission;
 }
 
-/** Wraps the journal's `commit`. A publish is admitted by its proposer, which can refuse each message on its own. */
-export function admitCommits(journal: Journal, deps: CommitDependencies): void {
-  const commit = journal.commit.bind(journal);
-  const { memory } = deps;
-  journal.commit = (operations) => {
+/** Returns the commit with admission. A publish is admitted by its proposer, which can refuse each message on its own. */
+export function admittedCommit(commit: Commit, deps: CommitDependencies): Commit {
+  return (operations) => {
     let bytes = 0, kind: StateClass = "reader", frees = false;
     for (const operation of operations) {
       if (operation.kind === "publish") continue;
@@ -38,15 +37,16 @@ export function admitCommits(journal: Journal, deps: CommitDependencies): void {
       bytes += growth;
     }
     if (bytes === 0 && !frees) return commit(operations);
+    const memory = deps.admission();
     // A follower leaves the request to the leader.
-    const refusal = journal.mayServe ? memory.refusalOf(kind, bytes) : undefined;
+    const refusal = deps.journal.mayServe ? memory.refusalOf(kind, bytes) : undefined;
     if (refusal !== undefined) return Promise.reject(new NoMemory(refusal));
     const release = memory.reserve(bytes);
     const end = () => {
       release();
       if (frees) memory.freed();
     };
-    let outcomes: ReturnType<Journal["commit"]> | undefined;
+    let outcomes: ReturnType<Commit> | undefined;
     try {
       return outcomes = commit(operations);
     } finally {

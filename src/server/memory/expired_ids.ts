@@ -15,10 +15,12 @@ const IDS_MIN = 256;
 
 export async function forgetExpiredIds(journal: Journal, { streams }: State, clock: ClusterClock): Promise<void> {
   const operations: Publish[] = [];
-  for (const { name: channel, stream } of streams.values()) {
+  for (const known of streams.values()) {
+    const { name: channel, stream } = known;
     const { ids, config, contents } = stream;
     if (ids.size < IDS_MIN || config.sealed || !contents.knowsSequences || isLoading(stream)) continue;
-    if (ids.oldestTime >= Math.floor(millisFromNanos(clock.cutoff(BigInt(config.duplicate_window))))) continue;
+    const [ages, window] = [clock.agesIn(known), BigInt(config.duplicate_window)];
+    if (!ids.hasOlder((sequence) => Math.floor(millisFromNanos(ages.cutoff(sequence, window))))) continue;
     const messages = new MessagePacker().packed();
     operations.push({ kind: "publish", channel, time: clock.wall(), messages, conditional: true });
   }

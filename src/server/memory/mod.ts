@@ -6,6 +6,6 @@
  * This folder must not know requests, nor how a journal commits.
  */
 export { MemoryAdmission, NoMemory } from "./admission.ts";
-export { admitCommits } from "./commits.ts";
+export { admittedCommit } from "./commits.ts";
 export { forgetExpiredIds } from "./expired_ids.ts";
 export { memoryWarnings, shortageText } from "./warnings.ts";

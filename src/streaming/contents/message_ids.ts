@@ -74,9 +74,9 @@ export class MessageIds {
     return this.#pages.reduce((sum, page) => sum + page.memory, this.#buckets.byteLength);
   }
 
-  /** The wall time of the next id to be evicted; `Infinity` if there is none. */
-  get oldestTime(): Millis {
-    return this.#size === 0 ? Infinity : this.#pageAt(this.#start).timeAt(this.#rowAt(this.#start));
+  /** Whether {@link forgetBefore} would evict an id. */
+  hasOlder(oldest: IdCutoff): boolean {
+    return this.#size > 0 && this.#pageAt(this.#start).isOlder(this.#rowAt(this.#start), oldest);
   }
 
   /** Returns the sequence of the message with this id, or `undefined` if the id is unknown or older than `oldest`. */

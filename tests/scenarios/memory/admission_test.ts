@@ -1,0 +1,173 @@
+/** Near the memory limit, whatever adds state is refused, and everything else goes on. */
+import assert from "node:assert/strict";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
+import {
+  addConsumer,
+  BUCKET,
+  client,
+  create,
+  fillKeys,
+  headers,
+  keyOf,
+  LARGE,
+  MB,
+  put,
+  SMALL,
+  untilRefused,
+  used,
+} from "./support.ts";
+
+siteTest("new keys are refused, and reads, overwrites, queues and deletions go on", SMALL, async (site) => {
+  const [node, nats] = [site.leader!, await client(site.leader!)];
+  await create(nats, "K", BUCKET);
+  await create(nats, "Q", { retention: "workqueue" });
+  await put(nats, "Q.jobs");
+  assert.ok(Number.isNaN(await node.metric('nss_problem{about="server",code="memory_low"')));
+  const count = await fillKeys(nats);
+  assert.ok(count > 250 && count < 290, `${count} keys`);
+  await untilRefused((i) => create(nats, `S${i}`));
+  assert.equal((await put(nats, keyOf(0))).error, undefined);
+  assert.equal((await put(nats, "Q.jobs")).error, undefined);
+  assert.equal(await addConsumer(nats, "Q", "worker"), undefined);
+  assert.equal((await nats.api("STREAM.MSG.GET.K", { last_by_subj: keyOf(1) })).message.seq, 2);
+  assert.equal(
+    (await nats.api("STREAM.UPDATE.K", { name: "K", subjects: ["K.>"], ...BUCKET, max_age: 1e15 })).error,
+    undefined,
+  );
+
+  assert.ok(await used(node, "indexes") > 9 * MB);
+  assert.equal(await node.metric('nss_problem{about="server",code="memory_low"'), 1);
+  assert.equal(await node.metric("nss_memory_refused_total"), 2);
+  assert.equal(node.log.count(/memory budget is almost used up, .*: indexes .*; stream "K" takes the most/), 1);
+
+  await untilRefused((i) => addConsumer(nats, "K", `c${i}`));
+  assert.equal((await put(nats, keyOf(0))).error, undefined);
+  assert.equal((await put(nats, keyOf(1), headers("KV-Operation: PURGE", "Nats-Rollup: sub"), "")).error, undefined);
+  assert.equal(await addConsumer(nats, "K", "c0"), undefined);
+  assert.equal((await nats.api("STREAM.PURGE.K", { keep: 100 })).purged, count - 100);
+  assert.equal((await put(nats, keyOf(count))).error, undefined);
+});
+
+siteTest("what a server has accepted, it starts with", SMALL, async (site) => {
+  await create(await client(site.leader!), "K", BUCKET);
+  const count = await fillKeys(await client(site.leader!));
+  await site.leader!.restart();
+  const nats = await client(site.leader!);
+  assert.equal((await nats.api("STREAM.INFO.K")).state.messages, count);
+  assert.ok(await untilRefused(async (i) => (await put(nats, keyOf(count + i))).error) < 3);
+});
+
+siteTest("a burst of requests cannot take the same room twice", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "K");
+  const resume = site.stallDisks();
+  const clients = await Promise.all(Array.from({ length: 20 }, () => client(site.leader!)));
+  const metadata = { text: "x".repeat(50_000) };
+  const replies = clients.flatMap((each, i) =>
+    Array.from({ length: 20 }, (_, j) => {
+      const config = { durable_name: `c${i}-${j}`, metadata };
+      const reply = `ack.${nats.connection.local.port}`;
+      void each.publish(`$JS.API.CONSUMER.CREATE.K.c${i}-${j}`, JSON.stringify({ stream_name: "K", config }), { reply })
+        .catch(() => {});
+    })
+  );
+  await site.sleep(1_500);
+  resume();
+  await site.until(() => nats.messages.length === replies.length);
+  const bytes = await used(site.leader!, "consumers");
+  assert.ok(bytes > 8 * MB && bytes < 10.3 * MB, `${bytes} bytes`);
+});
+
+for (const nodes of [1, 3] as const) {
+  siteTest(`expired message ids make room without a publish, ${nodes} nodes`, { ...SMALL, nodes }, async (site) => {
+    const nats = await client(site.leader!);
+    await create(nats, "K", { ...BUCKET, duplicate_window: 20e9 });
+    const withId = (i: number) => put(nats, "K.a", headers(`Nats-Msg-Id: ${keyOf(i).slice(0, 16_000)}`));
+    const count = await untilRefused(async (i) => (await withId(i)).error);
+    assert.equal((await withId(0)).duplicate, true);
+    await site.sleep(25_000);
+    for (const node of site.nodes) assert.equal(await used(node, "message_ids"), 0);
+    assert.equal((await nats.api("STREAM.INFO.K")).state.last_seq, count);
+    assert.deepEqual(await withId(0), { stream: "K", seq: count + 1 });
+    await site.leader!.restart();
+    assert.equal((await (await client(site.leader!)).api("STREAM.INFO.K")).state.last_seq, count + 1);
+  });
+}
+
+siteTest("pending messages stop growing, and each ack makes room for a delivery", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  await create(nats, "Q");
+  await nats.connection.write(new TextEncoder().encode("PUB Q.a 0\r\n\r\n".repeat(2_999)));
+  await put(nats, "Q.a");
+  await fillKeys(nats);
+  for (let i = 0; i < 8; i++) {
+    await nats.subscribe(`to.${i}`);
+    const unlimited = { deliver_subject: `to.${i}`, max_ack_pending: -1, ack_wait: 3_600e9 };
+    if (await addConsumer(nats, "Q", `c${i}`, unlimited) !== undefined) break;
+    await site.sleep(100);
+  }
+  await site.sleep(3_000);
+  const held = nats.messages.length;
+  assert.ok(held > 3_000 && held < 10_000, `${held} are pending`);
+  const last = nats.messages.at(-1)!;
+  await nats.publish(last.reply, "");
+  await site.sleep(100);
+  assert.equal(nats.messages.length, held + 1);
+  await nats.api("STREAM.PURGE.K");
+  await site.until(() => nats.messages.filter(({ subject }) => subject === last.subject).length === 3_000);
+});
+
+siteTest("the member with the smallest budget decides, also while it is down", { ...LARGE, nodes: 3 }, async (site) => {
+  for (const node of site.nodes) {
+    node.onDisk = (files) => Object.assign(files, { capacity: 2 ** 32, reportsSpace: true });
+    await node.restart();
+  }
+  const [small] = site.followers;
+  site.options = { ...site.options, ...SMALL };
+  await small!.restart();
+  site.options = { ...site.options, ...LARGE };
+  await site.sleep(6_000);
+  small!.kill();
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  const count = await fillKeys(nats, new RegExp(`node "${small!.name}"`));
+  assert.ok(count > 120 && count < 145, `${count} keys`);
+});
+
+siteTest("clients and state leave each other a share", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  const devices = [];
+  while ((devices[devices.length] = await site.leader!.tryConnect(`d${devices.length}`)).connack.reasonCode === 0);
+  assert.equal(devices.at(-1)!.connack.reasonCode, 0x97);
+  assert.ok(devices.length > 600 && devices.length < 900, `${devices.length} connections`);
+  await assert.rejects(site.leader!.nats());
+  assert.ok(site.leader!.log.count(/insufficient memory for another connection/) > 0);
+  assert.equal((await put(nats, keyOf(0))).error, undefined);
+  for (const device of devices) device.drop();
+  assert.ok(await used(site.leader!, "connections") < 100_000);
+
+  await fillKeys(nats);
+  await untilRefused((i) => addConsumer(nats, "K", `c${i}`));
+  await site.leader!.nats();
+});
+
+siteTest("MQTT refuses new sessions and retained topics, and serves the known ones", SMALL, async (site) => {
+  const [device, publisher] = [await site.connect("known", PERSISTENT), await site.connect("publisher")];
+  await device.subscribe("a");
+  await device.disconnect();
+  assert.equal(await publisher.publish("a", "1", 1, { retain: true }), 0);
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  await fillKeys(nats);
+  for (const length of [3_000, 300, 0]) {
+    await untilRefused(async (i) => (await put(nats, `K.${i}${"k".repeat(length)}`)).error);
+  }
+  assert.equal((await site.leader!.tryConnect("new", PERSISTENT)).connack.reasonCode, 0x97);
+  assert.equal(await publisher.publish("b".repeat(200), "1", 1, { retain: true }), 0x97);
+  assert.equal(await publisher.publish("a", "2", 1, { retain: true }), 0);
+  assert.deepEqual(await (await site.connect("known", PERSISTENT)).drain(), ["a 1", "a 2"]);
+  assert.deepEqual(await (await site.connect("visitor")).subscribe("a"), [1]);
+});

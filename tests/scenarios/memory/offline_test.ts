@@ -1,0 +1,77 @@
+/** A standalone server that starts with less memory than its store needs. */
+import assert from "node:assert/strict";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import type { NatsWire } from "../../support/nats/nats_wire.ts";
+import { addConsumer, BUCKET, client, create, keyOf, LARGE, MB, put, SMALL, used } from "./support.ts";
+
+const KEYS = 500;
+
+async function restartWith(site: MqttSite, options: object, isClean = false): Promise<NatsWire> {
+  site.options = options;
+  if (isClean) await site.nodes[0]!.stop();
+  await site.nodes[0]!.restart();
+  return await client(site.leader!);
+}
+
+/** The stream K has too many keys, and the stream Z has one. */
+async function shrink(site: MqttSite): Promise<NatsWire> {
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  await addConsumer(nats, "K", "reader");
+  await create(nats, "Z", BUCKET);
+  await put(nats, "Z.a");
+  for (let i = 0; i < KEYS; i++) await put(nats, keyOf(i));
+  await put(nats, keyOf(0));
+  await nats.api("STREAM.MSG.DELETE.K", { seq: 10 });
+  return await restartWith(site, SMALL);
+}
+
+siteTest("a stream that does not fit is offline, and intact with more memory", LARGE, async (site) => {
+  let nats = await shrink(site);
+  assert.equal(site.leader!.log.count(/Stream "K" is offline/), 1);
+  assert.ok(await used(site.leader!, "indexes") < MB);
+  for (const subject of ["STREAM.INFO.K", "STREAM.CREATE.K", "STREAM.MSG.GET.K", "CONSUMER.INFO.K.reader"]) {
+    assert.equal((await nats.api(subject, { name: "K", seq: 2 })).error.err_code, 10118, subject);
+  }
+  assert.equal((await put(nats, keyOf(0))).error?.err_code, 10118);
+  await nats.subscribe("got");
+  await nats.publish("$JS.API.DIRECT.GET.K", '{"seq":2}', { reply: "got" });
+  assert.match((await nats.next("got")).headers, /500 Stream Offline/);
+  assert.match((await nats.api("STREAM.PURGE.K", { keep: 1 })).error.description, /only all of its messages/);
+  const { streams, missing } = await nats.api("STREAM.LIST");
+  assert.deepEqual([streams.length, missing, (await nats.api("STREAM.NAMES")).streams], [1, ["K"], ["K", "Z"]]);
+  assert.equal(await site.leader!.metric('nss_problem{about="server",code="memory_low"'), 1);
+  assert.equal((await put(nats, "Z.b")).seq, 2);
+
+  await site.sleep(60_000);
+  nats = await restartWith(site, LARGE, true);
+  const { messages, last_seq: last } = (await nats.api("STREAM.INFO.K")).state;
+  assert.deepEqual([messages, last], [KEYS - 1, KEYS + 1]);
+  assert.equal((await nats.api("CONSUMER.INFO.K.reader")).num_pending, KEYS - 1);
+});
+
+siteTest("a purge brings an offline stream back, with its sequence and its consumers", LARGE, async (site) => {
+  let nats = await shrink(site);
+  assert.equal((await nats.api("STREAM.PURGE.K")).success, true);
+  assert.equal((await nats.api("STREAM.INFO.K")).state.messages, 0);
+  nats = await restartWith(site, LARGE);
+  assert.equal((await put(nats, "K.a")).seq, KEYS + 2);
+  assert.equal((await nats.api("STREAM.INFO.K")).state.messages, 1);
+  assert.equal((await nats.api("CONSUMER.INFO.K.reader")).num_pending, 1);
+});
+
+siteTest("a purged stream serves without a restart", LARGE, async (site) => {
+  const nats = await shrink(site);
+  await nats.api("STREAM.PURGE.K");
+  assert.equal((await put(nats, "K.a")).seq, KEYS + 2);
+  await nats.subscribe("got");
+  await nats.publish("$JS.API.CONSUMER.MSG.NEXT.K.reader", "", { reply: "got" });
+  assert.equal((await nats.next("K.a")).payload, "1");
+});
+
+siteTest("an offline stream can be deleted", LARGE, async (site) => {
+  let nats = await shrink(site);
+  assert.equal((await nats.api("STREAM.DELETE.K")).success, true);
+  nats = await restartWith(site, SMALL);
+  assert.deepEqual((await nats.api("STREAM.NAMES")).streams, ["Z"]);
+});
