@@ -103,7 +103,7 @@ export interface Connection {
   readonly isWebSocket?: boolean;
   /** Whether WebSocket's own compression was negotiated. */
   readonly isDeflated?: boolean;
-  /** The bytes received so far, including those of an incomplete WebSocket message that `read` cannot return yet. */
+  /** The bytes received so far, including those of an incomplete WebSocket message or TLS record that `read` cannot return yet. */
   readonly receivedBytes?: number;
   /**
    * Reports at least the bytes that the connection holds before `read` can return them, whenever they grow. `undefined`

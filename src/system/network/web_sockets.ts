@@ -152,7 +152,7 @@ function refuse({ stream, reject }: Handshake, status: 400 | 403, reason: string
 class WebSocketConnection extends StreamConnection {
   readonly isWebSocket = true;
   readonly isDeflated: boolean;
-  receivedBytes = 0;
+  #frameBytes = 0;
   readonly #plain: Connection;
   readonly #socket: WebSocketEnd;
   readonly #intake: Intake;
@@ -166,12 +166,16 @@ class WebSocketConnection extends StreamConnection {
     this.#socket = socket;
     this.isDeflated = socket.extensions !== "";
     stream.on("data", (chunk: Uint8Array) => {
-      this.receivedBytes += chunk.length;
+      this.#frameBytes += chunk.length;
       this.#reportInput();
     });
     this.#intake = new Intake(socket, () => this.isReaderWaiting && payloads.readableLength === 0);
     const inflater = socket._extensions["permessage-deflate"];
     this.#inflation = inflater && new Inflation(inflater, payloads, this.#intake, () => this.#reportInput());
+  }
+
+  get receivedBytes(): number {
+    return this.#plain.receivedBytes ?? this.#frameBytes;
   }
 
   watchInput(listener: ((bytes: number) => void) | undefined): void {
@@ -188,7 +192,7 @@ class WebSocketConnection extends StreamConnection {
   }
 
   #reportInput(): void {
-    this.#onInput?.(this.receivedBytes + (this.#inflation?.bytes ?? 0));
+    this.#onInput?.(this.#frameBytes + (this.#inflation?.bytes ?? 0));
   }
 
   get local(): Address {

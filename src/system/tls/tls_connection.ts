@@ -31,6 +31,8 @@ const NOTHING = new Uint8Array(0);
 
 export class TlsConnection implements Connection {
   tls: TlsInfo | undefined;
+  /** The ciphertext since the handshake, so that a slow sender's progress shows before a record is complete. */
+  receivedBytes = 0;
   /** The stream on which the caller starts the handshake. */
   readonly encrypted: Duplex;
   readonly #raw: Connection;
@@ -100,6 +102,7 @@ export class TlsConnection implements Connection {
       if (this.#isEnded) return 0;
       const count = await this.#raw.read(buffer);
       if (count === 0 || this.#closed !== undefined) return 0;
+      this.receivedBytes += count;
       this.#into = into;
       const decrypting = this.#records?.decrypt(buffer.subarray(0, count));
       if (decrypting !== undefined) await decrypting;

@@ -79,6 +79,15 @@ Deno.test("this runtime's records bypass the socket's stream", { ignore }, async
   assert.equal(await sides.server.read(new Uint8Array(9)), 3);
 });
 
+Deno.test("the bytes of an incomplete record count as received", { ignore }, async () => {
+  await using sides = await pair(true);
+  const before = sides.server.receivedBytes;
+  await sides.ends[0].peer.write(Uint8Array.of(23, 3, 3, 0x10, 0, 1, 2, 3));
+  sides.ends[0].peer.close();
+  assert.equal(await sides.server.read(new Uint8Array(100)), 0);
+  assert.equal(sides.server.receivedBytes - before, 8);
+});
+
 for (const isDirect of [true, false]) {
   const way = isDirect ? "direct records" : "records through streams";
 

@@ -1,20 +1,27 @@
 /**
- * Admits large incoming frames by the memory that they take. A connection is not read until its frame fits.
+ * Admits large incoming frames by the memory that they take. A connection is not read until the next part of its frame fits.
+ * Slow senders wait in a queue of their own.
  *
  * Invariants:
  * - A connection is closed only if it has stalled while it holds memory that another connection waits for.
  * - Each account can always receive one frame, so no account delays another, and no wait is circular.
- * - The total exceeds the limit by at most one connection of each account.
+ * - Slow senders delay no fast one while the total is below twice the limit.
+ * - The total exceeds the limit by at most one connection of each account, and by the fast ones that slow senders would delay.
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { InputHolder } from "./input_buffers.ts";
+import { assert } from "../../../protocol/assert.ts";
 
 /** Stalls are counted in checks and not in time, so that a pause of this process closes no connection. */
 const CHECK_INTERVAL: Millis = 500;
 const STALLED_CHECKS = 4;
 /** Fewer bytes within those checks are a stall. A line of 20 kbit/s carries more. */
 const PROGRESS = 4 * 1024;
+/** A frame that has been received for longer is a slow sender's. */
+const SLOW_AFTER: Millis = 500;
+/** Up to this share of the limit, memory is reserved for bytes that have not arrived. */
+const AMPLE_SHARE = 1 / 4;
 /** In bytes of large frames. */
 const RECLAIM_INTERVAL = 1024 * 1024;
 
@@ -37,6 +44,9 @@ interface Reservation {
   request: (PromiseWithResolvers<void> & { bytes: number }) | undefined;
   progress: number;
   idleChecks: number;
+  /** When it began to receive, less the time for which it has waited. While it waits: for how long it has received. */
+  since: Millis;
+  isSlow: boolean;
 }
 
 export class FrameMemory {
@@ -47,6 +57,8 @@ export class FrameMemory {
   #queue: Reservation[] = [];
   /** By account: the holders that have memory and do not wait. */
   readonly #receiving = new Map<string, number>();
+  /** The same, without the slow ones. */
+  readonly #receivingFast = new Map<string, number>();
   #total = 0;
   #receivedSinceReclaim = 0;
   #cancelCheck: Cancel | undefined;
@@ -64,7 +76,10 @@ export class FrameMemory {
     let reservation = this.#reservations.get(holder);
     if (reservation === undefined) {
       if (bytes === 0) return undefined;
-      reservation = { account: holder.accountName, granted: 0, request: undefined, progress: 0, idleChecks: 0 };
+      reservation = {
+        ...{ account: holder.accountName, granted: 0, request: undefined },
+        ...{ progress: 0, idleChecks: 0, since: this.#clock.now(), isSlow: false },
+      };
       this.#reservations.set(holder, reservation);
     }
     if (bytes <= reservation.granted) {
@@ -78,6 +93,11 @@ export class FrameMemory {
     return reservation.request?.promise;
   }
 
+  /** Whether so much is free that a frame may reserve `bytes` ahead. */
+  isAmpleFor(bytes: number): boolean {
+    return this.#total + bytes <= AMPLE_SHARE * this.#limit.bytes();
+  }
+
   /** Counts the bytes of a large frame that have been read. */
   received(bytes: number): void {
     if ((this.#receivedSinceReclaim += bytes) < RECLAIM_INTERVAL) return;
@@ -87,6 +107,7 @@ export class FrameMemory {
 
   #enqueue(reservation: Reservation, bytes: number): void {
     this.#count(reservation, -1);
+    reservation.since = this.#clock.now() - reservation.since;
     reservation.request = { ...Promise.withResolvers<void>(), bytes };
     if (reservation.granted > 0) this.#queue.unshift(reservation);
     else this.#queue.push(reservation);
@@ -96,10 +117,12 @@ export class FrameMemory {
     const limit = this.#limit.bytes();
     const waiting: Reservation[] = [];
     for (const reservation of this.#queue) {
-      const bytes = reservation.request?.bytes ?? 0;
-      const fits = waiting.length === 0 && this.#total + bytes - reservation.granted <= limit;
-      if (fits || !this.#receiving.has(reservation.account)) this.#grant(reservation, bytes);
-      else waiting.push(reservation);
+      const { account, isSlow, granted, request: { bytes = 0 } = {} } = reservation;
+      const total = this.#total + bytes - granted;
+      const passesSlow = !isSlow && total <= 2 * limit && !this.#receivingFast.has(account);
+      if ((waiting.length === 0 && total <= limit) || passesSlow || !this.#receiving.has(account)) {
+        this.#grant(reservation, bytes);
+      } else waiting.push(reservation);
     }
     this.#queue = waiting;
     if (waiting.length > 0) return this.#scheduleCheck();
@@ -110,6 +133,7 @@ export class FrameMemory {
   #grant(reservation: Reservation, bytes: number): void {
     this.#total += bytes - reservation.granted;
     this.#count(reservation, -1);
+    if (reservation.request !== undefined) reservation.since = this.#clock.now() - reservation.since;
     reservation.request?.resolve();
     reservation.request = undefined;
     reservation.granted = bytes;
@@ -117,11 +141,21 @@ export class FrameMemory {
     this.#count(reservation, 1);
   }
 
-  #count({ account, granted, request }: Reservation, change: 1 | -1): void {
+  #count({ account, granted, request, isSlow }: Reservation, change: 1 | -1): void {
     if (granted === 0 || request !== undefined) return;
-    const count = (this.#receiving.get(account) ?? 0) + change;
-    if (count === 0) this.#receiving.delete(account);
-    else this.#receiving.set(account, count);
+    addTo(this.#receiving, account, change);
+    if (!isSlow) addTo(this.#receivingFast, account, change);
+  }
+
+  #markSlow(): void {
+    const now = this.#clock.now();
+    for (const reservation of this.#reservations.values()) {
+      const { isSlow, request, since } = reservation;
+      if (isSlow || (request === undefined ? now - since : since) < SLOW_AFTER) continue;
+      this.#count(reservation, -1);
+      reservation.isSlow = true;
+      this.#count(reservation, 1);
+    }
   }
 
   #scheduleCheck(): void {
@@ -137,8 +171,16 @@ export class FrameMemory {
       this.reserve(holder, 0);
       holder.evict(why);
     }
-    if (this.#queue.length > 0) this.#scheduleCheck();
+    this.#markSlow();
+    this.#admit();
   }
+}
+
+function addTo(counts: Map<string, number>, account: string, change: number): void {
+  const count = (counts.get(account) ?? 0) + change;
+  assert(count >= 0, "only a holder that was counted is counted out");
+  if (count === 0) counts.delete(account);
+  else counts.set(account, count);
 }
 
 /** Counts one check. */

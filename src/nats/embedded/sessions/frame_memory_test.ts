@@ -50,7 +50,7 @@ Deno.test("only a stalled holder is closed, and only while another waits", async
   paused!.progress = undefined;
   await clock.advance(60_000);
   assert.deepEqual(evicted(), [false, false, false, false]);
-  const waiting = new Holder(memory).reserve(4);
+  const waiting = new Holder(memory).reserve(9);
   for (let i = 0; i < 100; i++) {
     trickling!.progress! += 10;
     slow!.progress! += 300;
@@ -58,6 +58,24 @@ Deno.test("only a stalled holder is closed, and only while another waits", async
   }
   assert.deepEqual(evicted(), [true, true, false, false]);
   assert.ok(waiting.isWaiting && !waiting.isEvicted);
+});
+
+Deno.test("slow senders delay a fast one only once, and only they wait for each other", async () => {
+  const [memory, clock] = memoryOf(10);
+  const slow = [4, 4, 2].map((bytes) => new Holder(memory).reserve(bytes));
+  for (const holder of slow) holder.progress = undefined;
+  const first = new Holder(memory).reserve(3);
+  await clock.advance(500);
+  assert.equal(first.granted, 3);
+  first.reserve(0);
+  assert.ok(slow[0]!.reserve(8).isWaiting);
+  const [second, third] = [new Holder(memory).reserve(3), new Holder(memory).reserve(3)];
+  assert.deepEqual([second.granted, third.granted], [3, 0]);
+  second.reserve(0);
+  await clock.advance(0);
+  assert.equal(third.granted, 3);
+  third.reserve(0);
+  assert.ok(new Holder(memory).reserve(11).isWaiting);
 });
 
 Deno.test("holders that grow never wait for each other, and exceed the limit by one frame per account", async () => {

@@ -6,6 +6,9 @@ import type { Connection } from "../../../ports/network.ts";
 import type { FrameHolder, FrameMemory } from "./frame_memory.ts";
 import type { InputBuffers } from "./input_buffers.ts";
 
+/** A frame of this size needs no reservation. */
+const SMALL_FRAME = 64 * 1024;
+
 export interface InputLimits {
   /** The input of connections that have not logged in. */
   readonly loginBuffers: InputBuffers;
@@ -93,6 +96,12 @@ export class InputMeter implements FrameHolder {
     const release = () => this.#limits.loginBuffers.release(this);
     if (this.#granted === undefined) release();
     else void this.#granted.then(release);
+  }
+
+  /** Whether the read buffer may take a frame's whole size before its bytes have arrived, which saves copies. */
+  mayAnticipate(bytes: number): boolean {
+    return !this.isReserving || bytes <= this.#own || bytes <= SMALL_FRAME ||
+      this.#limits.frameMemory.isAmpleFor(bytes);
   }
 
   /** The read buffer needs this much for a large frame; 0 for none. Returns a promise if it must wait for that. */

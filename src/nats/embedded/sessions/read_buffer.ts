@@ -58,6 +58,12 @@ export class ReadBuffer {
     return this.filled === this.bytes.length;
   }
 
+  /** Returns how much of the frame after `used` the buffer must hold next, if it grows only with what has arrived. */
+  nextStep(used: number, wanted: number): number {
+    const { length } = this.bytes;
+    return Math.min(wanted, this.filled - used < length ? length : 2 * length);
+  }
+
   /** The memory that the incomplete frame after `used` needs, if that is large, otherwise 0. See {@link consume}. */
   neededAfter(used: number, wanted: number): number {
     const size = Math.max(wanted, this.bytes.length);

@@ -197,12 +197,15 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         // The frame keeps its reservation meanwhile, which holds back the large messages of other connections too.
         if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
         if (meter.isBeforeLogin && !this.isUnauthenticated) meter.endLogin(this.#buffers.isReserved);
-        const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, this.frameLength));
+        const wanted = meter.mayAnticipate(this.frameLength)
+          ? this.frameLength
+          : buffer.nextStep(used, this.frameLength);
+        const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, wanted));
         // Released buffers can be collected only once the event loop has had a turn.
         if (granted !== undefined) await granted.then(() => yieldToInput(clock));
         if (this.#closed) return;
         const { length } = buffer.bytes;
-        buffer.consume(used, count, this.frameLength, meter.isReserving);
+        buffer.consume(used, count, wanted, meter.isReserving);
         if (buffer.bytes.length < length) this.release();
         if (meter.isBeforeLogin) meter.holdForLogin(buffer.bytes.length);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
