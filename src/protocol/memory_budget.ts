@@ -75,6 +75,11 @@ export class MemoryBudget implements MemoryReport {
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
   /** Brings the state's figures up to date, if they are old. The streaming server sets it. */
   refresh: () => void = () => {};
+  /**
+   * Returns a promise if a stored message of `bytes` must not be read for a client now, because too much output waits. The
+   * caller asks again after it. The embedded NATS server sets it.
+   */
+  waitForOutput: (bytes: number) => Promise<void> | undefined = () => undefined;
   #items = emptyStateMemory();
   #state = 0;
 

@@ -3,7 +3,7 @@ import type { Cancel } from "../../ports/clock.ts";
 import type { Listener } from "../../ports/network.ts";
 import type { Authority } from "./authority.ts";
 import { ClientPorts, type ServerWithPorts } from "./client_ports.ts";
-import type { Client } from "./clients/mod.ts";
+import { type Client, OutputLimit } from "./clients/mod.ts";
 import type { Account } from "./delivery/mod.ts";
 import { ClosedClients, type ShownServer, viewOfSession } from "./pages/mod.ts";
 import { ServerComponent } from "./server_component.ts";
@@ -22,6 +22,7 @@ export interface ClientRegistryDependencies {
 export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   readonly sessions = new Map<number, Client>();
   readonly closedClients = new ClosedClients();
+  readonly output: OutputLimit = new OutputLimit(this);
   readonly globalAccount: Account;
   readonly clientPorts: ClientPorts;
   readonly tracing: TraceLoader;
@@ -34,6 +35,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   constructor(server: ServerComponent & ShownServer, deps: ClientRegistryDependencies) {
     super(server);
     this.#server = server;
+    this.memory.waitForOutput = (bytes) => this.output.wait(bytes);
     this.#authority = deps.authority;
     this.globalAccount = deps.globalAccount;
     this.tracing = deps.tracing;

@@ -94,7 +94,13 @@ export class OutgoingPublish {
 
   /** Returns the offset after the packet. */
   write(into: Uint8Array, from: Offset): Offset {
-    const { topic, id, delivery: { message: { properties, payload }, qos, retain, isDuplicate } } = this;
+    const { payload } = this.delivery.message;
+    return copyBytes(payload, 0, payload.length, into, this.writeHead(into, from));
+  }
+
+  /** As {@link write}, without the payload. */
+  writeHead(into: Uint8Array, from: Offset): Offset {
+    const { topic, id, delivery: { message: { properties }, qos, retain, isDuplicate } } = this;
     into[from] = PacketType.publish << 4 | Number(isDuplicate) << 3 | qos << 1 | Number(retain);
     let at = putShort(into, putVarint(into, from + 1, this.#remaining), topic.length);
     at = copyBytes(topic, 0, topic.length, into, at);
@@ -108,7 +114,7 @@ export class OutgoingPublish {
       }
       at = copyBytes(properties, 0, properties.length, into, at);
     }
-    return copyBytes(payload, 0, payload.length, into, at);
+    return at;
   }
 }
 

@@ -2,7 +2,7 @@
  * The messages with QoS 1 and 2 of one session, and their delivery in order. The entries stay in the stream and its
  * index; this object has only totals, and what is in flight to the present connection.
  */
-import type { Clock } from "../../ports/clock.ts";
+import { type Clock, sleep } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
@@ -11,13 +11,18 @@ import type { Millis, Sequence } from "../../protocol/units.ts";
 import { holderOfId, substituteId, type Substitutes, substituteSubjectOf } from "./packet_ids.ts";
 import { type Entry, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
+import type { MemoryAdmission } from "../memory/mod.ts";
 
 const READ_RETRY: Millis = 1_000;
+/** No message is read while this much waits for the node's link. */
+const LINK_BYTES = 8 * 1024 * 1024;
+const LINK_RETRY: Millis = 20;
 
 export interface QueueDependencies {
   readonly log: SessionLog;
   readonly clock: Clock;
   readonly journal: Pick<Journal, "operationsVersion">;
+  readonly memory?: Pick<MemoryAdmission, "budget"> | undefined;
   /** Reports an error that is not the store's. */
   readonly failed: (error: unknown) => void;
 }
@@ -27,6 +32,7 @@ export interface Receiver {
   readonly id: number;
   readonly window: number;
   readonly windowBytes: number;
+  readonly link?: { readonly backlog: number };
   send(event: BrokerEvent): void;
 }
 
@@ -235,6 +241,8 @@ export class Queue {
     flow.isWaiting = true;
     const { log, clock, failed } = this.#deps;
     const size = log.sizeOfBody(log.bodyOf(sequence));
+    const crowded = this.#waitToRead(flow, size);
+    if (crowded !== undefined) return void crowded.then(() => this.#resume(flow)).catch(failed);
     this.read(sequence).then((queued) => {
       if (flow !== this.#flow) return;
       // A delivery that has begun must end, or the client would take a later message with its identifier for it.
@@ -245,6 +253,12 @@ export class Queue {
       if (error instanceof StoreFailed) clock.wakeAt(clock.now() + READ_RETRY, () => this.#resume(flow));
       else failed(error);
     });
+  }
+
+  /** A message is read only as fast as the clients, or the link to their node, take the earlier ones. */
+  #waitToRead({ receiver: { link } }: Flow, size: number): Promise<void> | undefined {
+    const { memory, clock } = this.#deps;
+    return (link?.backlog ?? 0) > LINK_BYTES ? sleep(clock, LINK_RETRY) : memory?.budget.waitForOutput(size);
   }
 
   #skip(flow: Flow, sequence: Sequence, size: number): void {

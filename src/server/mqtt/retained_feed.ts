@@ -112,7 +112,9 @@ export class RetainedFeed {
 
   async #serve(subscription: Subscription, owed: Owed, progress: Progress): Promise<boolean> {
     const { clock } = this.#parts;
-    if (this.#castRoom <= 0) this.#askNode();
+    const crowded = this.#parts.memory?.budget.waitForOutput(0);
+    if (crowded !== undefined) void crowded.then(() => this.#continueLater());
+    else if (this.#castRoom <= 0) this.#askNode();
     else if (this.#queueRoom(subscription).some((room) => room <= 0)) {
       this.#session.queue.onShorter = () => this.#continueLater();
     } else {
@@ -147,12 +149,12 @@ export class RetainedFeed {
   }
 
   async #read(subscription: Subscription, { end }: Owed, progress: Progress): Promise<Chunk> {
-    const { retained } = this.#parts;
+    const { retained, memory } = this.#parts;
     const isOwed = (sequence: Sequence) => sequence >= progress.next && sequence < end;
     const records = progress.records ??= retained.matching(subscription.pattern).filter(isOwed).reverse();
     const [count, queueBytes] = this.#queueRoom(subscription);
     const messages: [Sequence, MqttMessage][] = [];
-    let room = Math.min(CHUNK_BYTES, queueBytes, this.#castRoom);
+    let room = memory?.budget.waitForOutput(0) === undefined ? Math.min(CHUNK_BYTES, queueBytes, this.#castRoom) : 0;
     for (let sequence; room > 0 && messages.length < count && (sequence = records.pop()) !== undefined;) {
       const message = await retained.read(sequence);
       room -= message === undefined ? MESSAGE_BYTES : sizeOf(message);

@@ -17,7 +17,7 @@ import { CLIENT_BUFFERS, Session, type SessionHost } from "../sessions/mod.ts";
 import { type NatsSubscription, sidKey, type Target } from "../subjects/mod.ts";
 import type { TraceLoader } from "../trace_loader.ts";
 import { writeMessage } from "./client_output.ts";
-import { closeSlowest, isOutputCheckDue } from "./output_limit.ts";
+import type { OutputLimit } from "./output_limit.ts";
 import { traceMessage, traceReply } from "./client_trace.ts";
 import { ConnectRequest } from "./connect_request.ts";
 
@@ -80,6 +80,7 @@ export interface ClientHost extends SessionHost {
   lacksJetStream(account: Account): boolean;
   readonly sessions: ReadonlyMap<number, Client>;
   readonly outputMemory: number;
+  readonly output: Pick<OutputLimit, "check">;
   slowConsumer(client: Client): void;
   /** Called after a successful CONNECT; `clientRefused` after a failed one. */
   clientAdmitted(client: Client): void;
@@ -381,7 +382,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
 
   /** Closes the client as a slow consumer, and returns `true`, if these bytes would exceed the pending limit. */
   protected closeIfSlow(bytes: number): boolean {
-    if (isOutputCheckDue(this.server)) closeSlowest(this.server);
+    this.server.output.check();
     if (this.closed) return true;
     if (this.outbox.queued + this.outbox.length + bytes <= this.server.limits.maxPending) return false;
     this.server.slowConsumer(this);

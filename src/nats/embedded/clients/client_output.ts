@@ -9,6 +9,7 @@ import type { NatsSubscription } from "../subjects/mod.ts";
 const CR = 13;
 const LF = 10;
 const SPACE = 32;
+const LINE_END = new Uint8Array([CR, LF]);
 /** `HMSG `. */
 const VERB = new Uint8Array([72, 77, 83, 71, SPACE]);
 /** Space for sizes, separators and line ends, in addition to subject, sid, reply subject and payload. */
@@ -22,6 +23,7 @@ export function writeMessage(
   headers: boolean,
 ): void {
   const withHeader = message.headerSize > 0 && headers;
+  if (outbox.shares(message.size)) return shareMessage(outbox, subscription, message, withHeader);
   const whole = message.tailStart >= 0 && (withHeader || message.headerSize === 0);
   const tail = whole ? message.tailEnd - message.tailStart : message.replyEnd - message.replyStart + message.size;
   const isReaddressed = message.shownEnd > message.shownStart;
@@ -42,6 +44,25 @@ export function writeMessage(
   outbox.length = at;
 }
 
+/** Only the data is shared, because each consumer's delivery of one message may have other headers. */
+function shareMessage(outbox: Outbox, subscription: NatsSubscription, message: Message, withHeader: boolean): void {
+  const { subjectStart, subjectEnd, shownStart, shownEnd, replyStart, replyEnd, headerSize } = message;
+  const names = Math.max(subjectEnd - subjectStart, shownEnd - shownStart) + replyEnd - replyStart;
+  const dataStart = message.payloadStart + headerSize;
+  outbox.reserve(names + subscription.sidBytes.length + headerSize + sizesLengthOf(message) + EXTRA_BYTES);
+  const at = writePrefix(subscription, message, withHeader, outbox.buffer, outbox.length);
+  outbox.length = writeTail(message, withHeader, outbox.buffer, at, dataStart) - LINE_END.length;
+  const data = message.payload.subarray(dataStart, message.payloadEnd);
+  if (outbox.shares(data.length)) outbox.share(data);
+  else outbox.write(data);
+  outbox.write(LINE_END);
+}
+
+/** A publisher may spell a size with any number of leading zeros. */
+function sizesLengthOf({ sizeStart, sizeEnd, headerSizeStart, headerSizeEnd }: Message): number {
+  return sizeEnd - sizeStart + headerSizeEnd - headerSizeStart;
+}
+
 function writePrefix(
   subscription: NatsSubscription,
   message: Message,
@@ -59,13 +80,13 @@ function writePrefix(
   return at;
 }
 
-function writeTail(message: Message, withHeader: boolean, out: Uint8Array, from: number): number {
+function writeTail(message: Message, withHeader: boolean, out: Uint8Array, from: number, end?: number): number {
   let at = from;
   if (message.replyEnd > message.replyStart) {
     at = copyBytes(message.buffer, message.replyStart, message.replyEnd, out, at);
     out[at++] = SPACE;
   }
-  return writeSizeAndPayload(message, withHeader, out, at);
+  return writeSizeAndPayload(message, withHeader, out, at, end);
 }
 
 /** Returns an upper bound for the bytes that {@link writeNoResponders} writes. */

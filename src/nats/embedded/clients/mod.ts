@@ -6,3 +6,4 @@
 export { Client, type ClientHost, type ClientLogin, type InfoReader } from "./client.ts";
 export { clientInfo } from "./client_info.ts";
 export { ClientSession } from "./client_session.ts";
+export { OutputLimit } from "./output_limit.ts";

@@ -7,8 +7,14 @@ const CR = 13;
 const LF = 10;
 const SPACE = 32;
 
-/** Writes sizes, headers and payload at `from`, and returns the end. Headers are omitted unless `withHeader`. */
-export function writeSizeAndPayload(message: Message, withHeader: boolean, out: Uint8Array, from: number): number {
+/** Writes sizes, headers and payload at `from`, and returns the end. Headers are omitted unless `withHeader`, and the payload's bytes from `end` on are left to the caller. */
+export function writeSizeAndPayload(
+  message: Message,
+  withHeader: boolean,
+  out: Uint8Array,
+  from: number,
+  end = message.payloadEnd,
+): number {
   let at = from;
   let start = message.payloadStart;
   if (withHeader) {
@@ -24,7 +30,7 @@ export function writeSizeAndPayload(message: Message, withHeader: boolean, out: 
   }
   out[at++] = CR;
   out[at++] = LF;
-  at = copyBytes(message.payload, start, message.payloadEnd, out, at);
+  at = copyBytes(message.payload, start, end, out, at);
   out[at++] = CR;
   out[at++] = LF;
   return at;

@@ -70,12 +70,12 @@ export class Deliveries {
     }
     if (sequence <= this.#lastSequence) return this.#skip(delivery);
     this.#lastSequence = sequence;
-    const isSent = this.#write(delivery, id);
+    const sent = this.#write(delivery, id);
     // A client that has gone must get the message from its next connection.
     if (client.closed) return;
-    if (isSent) {
+    if (sent !== undefined) {
       const isTimed = terms.version < 5 && port.options.ackWait > 0;
-      const resend = isTimed ? { delivery, at: client.server.clock.now() } : undefined;
+      const resend = isTimed ? { delivery: sent, at: client.server.clock.now() } : undefined;
       this.#inFlight.set(id, { sequence, awaits: qos === 1 ? PacketType.puback : PacketType.pubrec, resend });
       if (isTimed) this.#resendLater();
     } else if (qos === 2 && delivery.isDuplicate) {
@@ -132,15 +132,18 @@ export class Deliveries {
     this.#cancelTimer?.();
   }
 
-  /** Returns `false` if the client may not or cannot receive the message. */
-  #write(delivery: Delivery, id: number): boolean {
+  /** Returns the delivery to keep, with the shared payload; `undefined` if the client may not or cannot receive it. */
+  #write(delivery: Delivery, id: number): Delivery | undefined {
     const { client, port, terms: { version, maxPacketSize } } = this.#shared;
     const name = port.names.ofSubject(delivery.message.subject);
-    if (name === undefined || !admitDelivery(client, name, delivery)) return false;
+    if (name === undefined || !admitDelivery(client, name, delivery)) return undefined;
     const packet = this.#withAlias(delivery, id, name) ?? new OutgoingPublish(version, delivery, id, name.topic, 0);
-    if (packet.size <= maxPacketSize) client.writePublish(packet);
-    else this.#drop({ reason: Reason.tooLarge, text: `a message exceeds its maximum packet size of ${maxPacketSize}` });
-    return packet.size <= maxPacketSize;
+    if (packet.size > maxPacketSize) {
+      this.#drop({ reason: Reason.tooLarge, text: `a message exceeds its maximum packet size of ${maxPacketSize}` });
+      return undefined;
+    }
+    const payload = client.writePublish(packet);
+    return payload === undefined ? delivery : { ...delivery, message: { ...delivery.message, payload } };
   }
 
   #drop(why: Refusal): void {

@@ -17,7 +17,7 @@ export interface Established {
     disconnect(refusal: Refusal): void;
     /** Logs a refusal that leaves the connection open. */
     report(refusal: Refusal): void;
-    writePublish(packet: OutgoingPublish): void;
+    writePublish(packet: OutgoingPublish): Uint8Array | undefined;
   };
   readonly terms: Pick<ConnectPacket, "version" | "isBridge" | "maxPacketSize" | "topicAliasMaximum">;
   readonly requests: BrokerRequests;

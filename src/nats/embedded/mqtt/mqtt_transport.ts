@@ -129,14 +129,20 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
     this.server.turn.mark(this.outbox);
   }
 
-  writePublish(packet: OutgoingPublish): void {
+  /** Returns the payload's shared copy, if there is one. */
+  writePublish(packet: OutgoingPublish): Uint8Array | undefined {
     const { outbox } = this;
     const { size } = packet;
-    if (this.closed || this.closeIfSlow(size)) return;
-    outbox.reserve(size);
-    outbox.length = packet.write(outbox.buffer, outbox.length);
-    this.received(packet.delivery.message.payload.length);
+    if (this.closed || this.closeIfSlow(size)) return undefined;
+    const { payload } = packet.delivery.message;
+    const isShared = outbox.shares(payload.length);
+    outbox.reserve(isShared ? size - payload.length : size);
+    outbox.length = isShared
+      ? packet.writeHead(outbox.buffer, outbox.length)
+      : packet.write(outbox.buffer, outbox.length);
+    this.received(payload.length);
     if (!outbox.dirty) this.server.turn.mark(outbox);
+    return isShared ? outbox.share(payload) : undefined;
   }
 
   /** The NATS parser gets no input. */

@@ -8,3 +8,4 @@ export { drain } from "./drain.ts";
 export { Outbox } from "./outbox.ts";
 export { Slabs } from "./slabs.ts";
 export { Turn } from "./turn.ts";
+export { SHARED_FROM } from "./shared_payloads.ts";

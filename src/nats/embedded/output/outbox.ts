@@ -7,12 +7,22 @@ import type { Connection } from "../../../ports/network.ts";
 import { copyBytes } from "../../../protocol/bytes/bytes.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { LARGE_SLAB, type Slabs } from "./slabs.ts";
+import { assert } from "../../../protocol/assert.ts";
+import { SHARED_FROM, type SharedPayload } from "./shared_payloads.ts";
 
 const empty = new Uint8Array(0);
+/** A shared payload is written in parts of this size, because TLS and WebSocket copy each write. */
+const SHARED_PART = 16 * 1024;
+/** What an outbox takes for each shared payload. */
+const REFERENCE_BYTES = 256;
+/** So few bytes before a shared payload are copied, so that they do not keep a buffer. */
+const HEAD_MAX = 1024;
 
 interface Full {
   readonly slab: Uint8Array;
   readonly length: number;
+  /** Set if the bytes are a shared payload, with how many of them are written or being written. */
+  readonly shared?: { readonly payload: SharedPayload; taken: number } | undefined;
 }
 
 export interface OutboxOwner {
@@ -41,6 +51,10 @@ export class Outbox {
   readonly #clock: Clock;
   readonly #owner: OutboxOwner;
   #full: Full[] = [];
+  /** The part of {@link queued} that is shared with other outboxes, less this one's references. */
+  #sharedBytes = 0;
+  /** The shared payload that is being written. */
+  #sharing: Full["shared"];
   #writing = false;
   #closed = false;
   #waiters: { readonly below: number; readonly wake: () => void }[] = [];
@@ -55,6 +69,30 @@ export class Outbox {
   /** The bytes that are not written yet. */
   get pending(): number {
     return this.queued + this.length;
+  }
+
+  /** The memory that only this outbox holds. */
+  get memory(): number {
+    return this.queued - this.#sharedBytes + this.buffer.length;
+  }
+
+  /** Whether a payload of this size should go through {@link share}. */
+  shares(size: number): boolean {
+    return size >= SHARED_FROM && this.#slabs.payloads.isEnabled;
+  }
+
+  /** Adds bytes that other outboxes may have too. Returns the copy that is held. Not for use with {@link writeAhead}. */
+  share(bytes: Uint8Array): Uint8Array {
+    if (this.#closed) return bytes;
+    const { buffer, length } = this;
+    if (length > 0) this.#full.push({ slab: length <= HEAD_MAX ? buffer.slice(0, length) : buffer, length });
+    if (length > HEAD_MAX) this.buffer = empty;
+    const payload = this.#slabs.payloads.hold(bytes);
+    this.#full.push({ slab: payload.bytes, length: bytes.length, shared: { payload, taken: 0 } });
+    this.length = 0;
+    this.queued += length + bytes.length;
+    this.#sharedBytes += bytes.length - REFERENCE_BYTES;
+    return payload.bytes;
   }
 
   /** Switches to another stream to the same peer, after a TLS handshake. Nothing may be pending. */
@@ -75,6 +113,7 @@ export class Outbox {
 
   /** Adds a whole line ahead of the full buffers. Each buffer ends with a whole frame, so no frame is split. */
   writeAhead(line: Uint8Array): void {
+    assert(this.#sharedBytes === 0, "a shared payload is the middle of a frame");
     if (this.#full.length === 0) return this.write(line);
     this.#full.unshift({ slab: line, length: line.length });
     this.queued += line.length;
@@ -94,6 +133,11 @@ export class Outbox {
   /** Discards the pending bytes. */
   close(): void {
     this.#closed = true;
+    for (const { shared } of [...this.#full, { shared: this.#sharing }]) {
+      if (shared !== undefined) this.#slabs.payloads.release(shared.payload);
+    }
+    this.#sharing = undefined;
+    this.#sharedBytes = 0;
     this.#full = [];
     this.length = 0;
     this.queued = 0;
@@ -119,8 +163,8 @@ export class Outbox {
   async #send(): Promise<void> {
     this.#writing = true;
     try {
-      while (!this.#closed && (this.#full.length > 0 || this.length > 0)) {
-        const { slab, length } = this.#next();
+      while (!this.#closed && this.pending > 0) {
+        const { slab, length, shared } = this.#next();
         this.writingSince = this.#clock.now();
         if (this.hasMessages) this.messagesSentAt = this.writingSince;
         this.hasMessages = false;
@@ -132,23 +176,42 @@ export class Outbox {
         }
         if (this.#closed) break;
         this.queued -= length;
-        this.#slabs.give(slab);
+        if (shared === undefined) this.#slabs.give(slab);
+        else this.#wroteShared(shared, length);
         if (this.#waiters.length > 0) this.#wakeAll();
       }
     } finally {
       this.#writing = false;
       this.writingSince = 0;
     }
+    // A buffer is left over if the output has ended with a shared payload.
+    if (this.buffer !== empty && this.length === 0) {
+      this.#slabs.give(this.buffer);
+      this.buffer = empty;
+    }
   }
 
   #next(): Full {
-    const full = this.#full.shift();
+    const full = this.#sharing === undefined ? this.#full.shift() : undefined;
+    const shared = this.#sharing ??= full?.shared;
+    if (shared !== undefined) {
+      const slab = shared.payload.bytes.subarray(shared.taken, shared.taken += SHARED_PART);
+      return { slab, length: slab.length, shared };
+    }
     if (full !== undefined) return full;
     const current = { slab: this.buffer, length: this.length };
     this.queued += this.length;
     this.buffer = empty;
     this.length = 0;
     return current;
+  }
+
+  #wroteShared({ payload, taken }: NonNullable<Full["shared"]>, length: number): void {
+    this.#sharedBytes -= length;
+    if (taken < payload.bytes.length) return;
+    this.#sharedBytes += REFERENCE_BYTES;
+    this.#sharing = undefined;
+    this.#slabs.payloads.release(payload);
   }
 
   #wakeAll(): void {

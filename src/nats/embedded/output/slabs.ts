@@ -1,5 +1,7 @@
 /** A pool of output buffers. A connection holds buffers only while it has output. */
 
+import { SharedPayloads } from "./shared_payloads.ts";
+
 /** The buffer for a connection with little output. */
 export const SMALL_SLAB = 4 * 1024;
 /** The usual size of one write. Larger writes are no faster. */
@@ -11,6 +13,7 @@ const MAX_SPARE_LARGE = 64;
 export class Slabs {
   /** The bytes that were allocated since a reader has reset this. */
   allocated = 0;
+  readonly payloads = new SharedPayloads();
   readonly #small: Uint8Array[] = [];
   readonly #large: Uint8Array[] = [];
 

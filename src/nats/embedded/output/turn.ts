@@ -17,6 +17,7 @@ export class Turn {
   /** Whether there is work for the end of the batch. */
   #work = false;
   #lastSource: object | undefined;
+  #source: object | undefined;
   #inARow = 0;
   readonly #end = () => {
     this.#scheduled = false;
@@ -25,6 +26,11 @@ export class Turn {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The connection whose input is being processed. */
+  get source(): object | undefined {
+    return this.#source;
   }
 
   /** Calls `listener` at the end of every batch, before output is flushed. */
@@ -41,7 +47,7 @@ export class Turn {
     this.#reading = true;
     if (source === this.#lastSource) this.#inARow++;
     else this.#inARow = 0;
-    this.#lastSource = source;
+    this.#lastSource = this.#source = source;
   }
 
   /**
@@ -49,6 +55,7 @@ export class Turn {
    * batch.
    */
   end(isCutOff = false): void {
+    this.#source = undefined;
     this.#reading = false;
     if (this.#scheduled || !this.#work) return;
     if (this.#inARow >= CHUNKS_WHEN_ALONE && !isCutOff) this.#finish();

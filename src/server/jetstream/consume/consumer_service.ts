@@ -15,6 +15,7 @@ import { isPaced, Pacer } from "./pacer.ts";
 import type { Receivers } from "./receivers.ts";
 import { SentTimestamps } from "./sent_timestamps.ts";
 import type { AckProposer } from "./ack_proposer.ts";
+import type { MemoryAdmission } from "../../memory/mod.ts";
 
 export interface ServiceDependencies extends PassDependencies, CommitDependencies {
   readonly recorder: Recorder;
@@ -24,6 +25,7 @@ export interface ServiceDependencies extends PassDependencies, CommitDependencie
   readonly bus: MessageBus;
   readonly clock: ClusterClock;
   readonly log: Log;
+  readonly memory?: Pick<MemoryAdmission, "budget"> | undefined;
   /** The JetStream domain; empty if there is none. */
   readonly domain: string;
   /** Shared by all consumers: only one message is sent at a time. */
@@ -90,6 +92,8 @@ export class ConsumerService {
     const { machine, recorder, clock } = this.#deps;
     const log = recorder.channels.get(this.consumer.sub.channel.name)?.messages;
     if (this.#isBusy || this.#isClosed || log === undefined) return;
+    const crowded = this.#deps.memory?.budget.waitForOutput(0);
+    if (crowded !== undefined) return this.#continueAfter(crowded);
     if (!recorder.policy.mayDeliver(this.consumer.sub.channel.name)) {
       this.#notBefore = Math.max(this.#notBefore, clock.now() + PAUSED_DELIVERY_RETRY);
     }
@@ -148,13 +152,16 @@ export class ConsumerService {
     const { lastSubject } = this.receivers;
     // Backpressure: a receiver that is sent more than it reads would be dropped as a slow consumer.
     const caughtUp = bytes >= maxBytes / 4 && lastSubject !== undefined ? bus.caughtUp?.(lastSubject) : undefined;
-    if (caughtUp !== undefined) {
-      this.#isBusy = true;
-      void caughtUp.then(() => {
-        this.#isBusy = false;
-        schedule(this);
-      });
-    } else if (isWaiting && demand > 0 && (end.kind !== "complete" || mayHaveMore)) schedule(this);
+    if (caughtUp !== undefined) this.#continueAfter(caughtUp);
+    else if (isWaiting && demand > 0 && (end.kind !== "complete" || mayHaveMore)) schedule(this);
+  }
+
+  #continueAfter(ready: Promise<void>): void {
+    this.#isBusy = true;
+    void ready.then(() => {
+      this.#isBusy = false;
+      this.#deps.schedule(this);
+    });
   }
 
   #pauseLeft(): Millis {

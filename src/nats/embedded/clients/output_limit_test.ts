@@ -1,0 +1,147 @@
+/** The output of many clients together, with real outboxes on connections that the test drains. */
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
+import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
+import type { Connection } from "../../../ports/network.ts";
+import { MemoryBudget } from "../../../protocol/memory_budget.ts";
+import { Outbox, Slabs } from "../output/mod.ts";
+import { OutputLimit } from "./output_limit.ts";
+
+const LIMIT = 8_000_000;
+
+class Reader {
+  closed = false;
+  heldBack: Promise<void> | undefined;
+  readonly outbox: Outbox;
+  readonly got: Buffer[] = [];
+  #finish: (() => void) | undefined;
+
+  constructor(readonly id: number, readonly server: Server) {
+    const write = (bytes: Uint8Array) =>
+      new Promise<void>((resolve) => this.#finish = () => (this.got.push(Buffer.from(bytes)), resolve()));
+    this.outbox = new Outbox({ write } as Connection, server.slabs, server.clock, { writeFailed() {} });
+    server.sessions.set(id, this);
+  }
+
+  send(head: string, payload: Uint8Array): void {
+    this.server.output.check();
+    if (this.closed) return;
+    this.outbox.write(Buffer.from(head));
+    if (this.outbox.shares(payload.length)) this.outbox.share(payload);
+    else this.outbox.write(payload);
+    this.outbox.flush();
+  }
+
+  async read(writes = Infinity): Promise<void> {
+    for (let finish; writes-- > 0 && (finish = this.#finish) !== undefined; await null, await null) {
+      this.#finish = undefined;
+      finish();
+    }
+  }
+
+  close(): void {
+    this.closed = true;
+    this.outbox.close();
+    this.server.sessions.delete(this.id);
+  }
+}
+
+class Server {
+  readonly clock = new VirtualClock();
+  readonly slabs = new Slabs();
+  readonly sessions = new Map<number, Reader>();
+  readonly memory = new MemoryBudget();
+  readonly outputMemory = LIMIT;
+  readonly limits = { maxPending: LIMIT };
+  readonly turn: { source?: Reader } = {};
+  readonly violations = { error() {} };
+  readonly options = {};
+  readonly output = new OutputLimit(this as never);
+  slowConsumer(): void {}
+  reclaimIfGrown(): void {}
+
+  async readers(count: number): Promise<Reader[]> {
+    await this.clock.advance(1);
+    return Array.from({ length: count }, () => new Reader(this.sessions.size, this));
+  }
+}
+
+function payloadOf(seed: number, size = 250_000): Uint8Array {
+  // Only one byte differs, which the hash does not sample.
+  return new Uint8Array(size).fill(seed, 101, 102);
+}
+
+Deno.test("one payload for many clients is held once, and closes nobody", async () => {
+  const server = new Server();
+  const readers = await server.readers(100);
+  for (const reader of readers) reader.send(`to ${reader.id}`, payloadOf(1));
+  assert.deepEqual([server.sessions.size, server.slabs.payloads.bytes], [100, 250_000]);
+  assert.equal(server.output.wait(0), undefined);
+  for (const reader of readers) {
+    await reader.read();
+    assert.ok(Buffer.concat(reader.got).equals(Buffer.concat([Buffer.from(`to ${reader.id}`), payloadOf(1)])));
+  }
+  assert.equal(server.slabs.payloads.bytes, 0);
+});
+
+Deno.test("reads and publishers wait while many clients lag, until those have caught up", async () => {
+  const server = new Server();
+  const readers = await server.readers(40);
+  const publisher = server.turn.source = readers[39]!;
+  let served = 0;
+  while (server.output.wait(0) === undefined) readers[served]!.send("", payloadOf(served++));
+  assert.ok(served >= 12 && served <= 20, `${served} clients`);
+  let isResumed = false;
+  void publisher.heldBack!.then(() => isResumed = true);
+  await server.clock.advance(1_000);
+  assert.equal(isResumed, false);
+  for (const reader of readers) await reader.read();
+  await server.clock.advance(20);
+  assert.deepEqual([isResumed, server.output.wait(0), server.sessions.size], [true, undefined, 40]);
+});
+
+Deno.test("one lagging client delays nobody, and clients that have stopped reading are closed first", async () => {
+  const server = new Server();
+  const [lagging, ...stalled] = await server.readers(21);
+  for (const reader of stalled) reader.send("", payloadOf(reader.id));
+  await server.clock.advance(2_100);
+  for (let i = 0; i < 20; i++) {
+    assert.equal(server.output.wait(0), undefined);
+    lagging!.send("", payloadOf(100 + i));
+  }
+  assert.ok(!lagging!.closed && stalled.some(({ closed }) => closed));
+});
+
+Deno.test("reads that have no output yet are admitted a share at a time", async () => {
+  const server = new Server();
+  let admitted = 0;
+  while (server.output.wait(250_000) === undefined) admitted++;
+  assert.equal(admitted, 5);
+  await server.clock.advance(2);
+  assert.equal(server.output.wait(250_000), undefined);
+});
+
+Deno.test("with and without sharing, each client gets its bytes in order, and all memory is released", async () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    const random = new SeededRandom(seed);
+    const server = new Server();
+    server.output.check = () => void (server.slabs.payloads.isEnabled = random.below(4) > 0);
+    const sent = new Map((await server.readers(3)).map((reader) => [reader, [] as Uint8Array[]]));
+    for (let step = 0; step < 60; step++) {
+      const [reader, parts] = random.pick([...sent]);
+      const head = "h".repeat(random.pick([0, 9, 1_024, 1_025]));
+      const payload = payloadOf(random.below(2), random.pick([10, 4_096, 16_384, 40_000, 65_536]));
+      reader.send(head, payload);
+      parts.push(Buffer.from(head), payload);
+      await reader.read(random.below(5));
+      if (random.below(60) === 0) reader.close();
+    }
+    for (const [reader, parts] of sent) {
+      await reader.read();
+      assert.ok(reader.closed || Buffer.concat(reader.got).equals(Buffer.concat(parts)), `seed ${seed}`);
+      assert.equal(reader.outbox.memory, 0, `seed ${seed}`);
+    }
+    assert.equal(server.slabs.payloads.bytes, 0, `seed ${seed}`);
+  }
+});

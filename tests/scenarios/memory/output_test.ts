@@ -1,0 +1,30 @@
+/** Large messages for more clients than the memory has copies for. */
+import assert from "node:assert/strict";
+import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { headers } from "./support.ts";
+
+const TIGHT = { memory: 2 ** 26, config: "max_payload: 100KB, max_pending: 400KB" };
+const PAYLOAD = Array.from({ length: 10_000 }, (_, i) => i).join();
+
+siteTest("one publish reaches every NATS and MQTT subscriber", TIGHT, async (site) => {
+  const node = site.leader!;
+  const clients = await Promise.all(
+    Array.from({ length: 20 }, (_, i) => node.nats({ headers: i % 2 === 0, no_responders: false })),
+  );
+  const devices = await Promise.all(Array.from({ length: 20 }, (_, i) => site.connect(`d${i}`, {}, i % 2 ? 4 : 5)));
+  for (const each of [...clients, ...devices]) await each.subscribe("file");
+  await (await node.nats()).publish("file", PAYLOAD, { reply: "done", headers: headers("A: b") });
+  for (const [i, client] of clients.entries()) {
+    const expected = { subject: "file", reply: "done", headers: i % 2 === 0 ? headers("A: b") : "", payload: PAYLOAD };
+    assert.deepEqual(await client.next(), expected);
+  }
+  assert.equal(await (await site.connect("publisher")).publish("file", PAYLOAD), 0);
+  for (const device of devices) assert.deepEqual(await device.drain(), [`file ${PAYLOAD}`, `file ${PAYLOAD}`]);
+});
+
+siteTest("devices that subscribe at once all get a large retained message", TIGHT, async (site) => {
+  await (await site.connect("publisher")).publish("file", PAYLOAD, 1, { retain: true });
+  const devices = await Promise.all(Array.from({ length: 30 }, (_, i) => site.connect(`d${i}`)));
+  await Promise.all(devices.map((device, i) => device.subscribe("file", i % 2 ? 0 : 1)));
+  for (const device of devices) assert.equal((await device.receive()).payload.toString(), PAYLOAD);
+});
