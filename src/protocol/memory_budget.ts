@@ -10,8 +10,8 @@ const MB = 1024 * 1024;
 const STANDALONE_BASE = 56 * MB, NODE_BASE = 72 * MB;
 /** A smaller server collects garbage sooner, and so still has this much beyond its base. */
 const POOL_MIN = 16 * MB;
-/** The rest of the pool is for buffers and for garbage. */
-const BUDGET_SHARE = 0.8;
+/** What the budget leaves of the pool for buffers and garbage: these bytes, within these shares. */
+const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
 
 /** What the store or the log holds. Every node of a cluster has it. */
 export const STATE_ITEMS = [
@@ -86,7 +86,7 @@ export class MemoryBudget implements MemoryReport {
   /** `limit` is the process's memory limit in bytes, or 0 if it is unknown. */
   constructor(limit = 0, isClustered = false) {
     this.pool = Math.max(POOL_MIN, (limit || Infinity) - (isClustered ? NODE_BASE : STANDALONE_BASE));
-    this.capacity = Math.floor(this.pool * BUDGET_SHARE);
+    this.capacity = Math.floor(this.pool * (1 - Math.min(SPARE_MAX, Math.max(SPARE_MIN, SPARE_BYTES / this.pool))));
   }
 
   get clients(): number {
@@ -103,7 +103,7 @@ export class MemoryBudget implements MemoryReport {
 
   /** The part of its usual size that a buffer may have now. */
   get bufferShare(): number {
-    return Math.max(1 - BUDGET_SHARE, 1 - (this.#state + this.clients) / this.pool);
+    return Math.max(SPARE_MIN, 1 - (this.#state + this.clients) / this.pool);
   }
 
   /** Whether a refusal is near. */

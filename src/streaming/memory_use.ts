@@ -7,13 +7,13 @@ import { type Context, isFull, PENDING_UNLIMITED, type State, type Stream } from
 export const MEMORY_OF = {
   channel: 12_000,
   /** Beyond its channel. */
-  stream: 12_000,
+  stream: 13_000,
   stanClient: 1_500,
   subscription: 2_000,
   /** Beyond its subscription. */
-  consumer: 4_500,
+  consumer: 5_500,
   pendingMessage: 150,
-  schedule: 90,
+  schedule: 70,
   counter: 200,
   /** A token of a subject or a filter is a node in several tries. */
   token: 256,

@@ -31,7 +31,8 @@ interface Progress {
 }
 
 interface Chunk {
-  readonly messages: readonly (readonly [Sequence, MqttMessage])[];
+  /** Emptied when they are sent, because a SUBSCRIBE keeps its chunk while it waits for its next turn. */
+  readonly messages: (readonly [Sequence, MqttMessage])[];
   readonly next: Sequence;
 }
 
@@ -167,7 +168,7 @@ export class RetainedFeed {
   #send(subscription: Subscription, owed: Owed, { messages, next }: Chunk): Owed {
     const { router, log, host: { limits } } = this.#parts;
     const peer = this.#peer;
-    for (const [sequence, message] of messages) {
+    for (const [sequence, message] of messages.splice(0)) {
       const recipient = { ...recipientOf(subscription, message), retain: true };
       if (recipient.qos > 0 && sequence < owed.unqueued) continue;
       const isQueued = recipient.qos > 0 && this.#session.queue.bytes + sizeOf(message) <= limits.maxQueuedBytes &&

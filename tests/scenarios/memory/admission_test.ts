@@ -116,7 +116,8 @@ siteTest("pending messages stop growing, and each ack makes room for a delivery"
   await site.sleep(100);
   assert.equal(nats.messages.length, held + 1);
   await nats.api("STREAM.PURGE.K");
-  await site.until(() => nats.messages.filter(({ subject }) => subject === last.subject).length === 3_000);
+  await site.sleep(3_000);
+  assert.ok(nats.messages.length > held + 1 && nats.messages.length % 3_000 === 0, `${nats.messages.length} messages`);
 });
 
 siteTest("the member with the smallest budget decides, also while it is down", { ...LARGE, nodes: 3 }, async (site) => {

@@ -55,7 +55,7 @@ export class OutputLimit {
   /** Called before output is added. It may close any client. */
   check(): void {
     const { slabs, turn } = this.#server;
-    if (slabs.allocated + slabs.payloads.allocated < this.#checkedAt) return;
+    if (slabs.allocated + slabs.payloads.offered < this.#checkedAt) return;
     this.#review();
     const publisher = turn.source;
     // A connection to another server carries the messages of many.
@@ -88,13 +88,13 @@ export class OutputLimit {
     const limit = this.#limit;
     this.#checkedAt = limit / CHECK_DIVISOR;
     if (limit === Infinity) return;
-    slabs.allocated = payloads.allocated = 0;
+    slabs.allocated = payloads.offered = 0;
     const lagging = [...server.sessions.values()].filter(({ outbox }) => outbox.pending > 0);
     const own = lagging.reduce((sum, { outbox }) => sum + outbox.memory, 0);
     const unshared = lagging.reduce((sum, { outbox }) => sum + Math.max(outbox.memory, outbox.pending), 0);
     payloads.isEnabled = unshared > SHARING * limit;
-    // If little is pending, the new buffers have been written and are garbage.
-    if ((own + payloads.bytes) * CHECK_DIVISOR <= 2 * limit) server.reclaimIfGrown();
+    // The sources of shared payloads are garbage, and so are the new buffers if little is pending.
+    if (payloads.isEnabled || own * CHECK_DIVISOR <= 2 * limit) server.reclaimIfGrown();
     if (own + payloads.bytes > limit) this.#closeSlowest(lagging, own, limit);
     if (this.#pause !== undefined || !this.#isCrowded) return;
     this.#pause = Promise.withResolvers();

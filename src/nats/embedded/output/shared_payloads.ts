@@ -20,8 +20,8 @@ export class SharedPayloads {
   isEnabled = false;
   /** The size of the payloads that have a holder. */
   bytes = 0;
-  /** The bytes that were copied since a reader has reset this. */
-  allocated = 0;
+  /** The bytes that were held since a reader has reset this. Each was copied, or its source may be garbage. */
+  offered = 0;
   /** Of two payloads with one key, only the later is found. */
   readonly #byKey = new Map<number, SharedPayload>();
 
@@ -32,8 +32,8 @@ export class SharedPayloads {
     if (payload === undefined || !isSame(payload.bytes, source)) {
       this.#byKey.set(key, payload = { bytes: new Uint8Array(source), key, holders: 0 });
       this.bytes += source.length;
-      this.allocated += source.length;
     }
+    this.offered += source.length;
     payload.holders++;
     return payload;
   }

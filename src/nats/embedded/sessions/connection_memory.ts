@@ -1,9 +1,9 @@
 /** What a connection takes of the memory budget, besides its read buffer. */
 import type { Connection } from "../../../ports/network.ts";
 
-const PLAIN_BYTES = 12_000;
+const PLAIN_BYTES = 10_500;
 /** These come on top. */
-const TLS_BYTES = 30_000, WEB_SOCKET_BYTES = 14_000;
+const TLS_BYTES = 31_500, WEB_SOCKET_BYTES = 14_000;
 
 /** For the log. The client gets the error of `max_connections`, which its library knows. */
 export const NO_MEMORY_TO_CONNECT =
