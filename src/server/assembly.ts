@@ -26,6 +26,9 @@ import { MemoryAdmission, memoryWarnings } from "./memory/mod.ts";
 /** What a publish in flight is taken to add to an index: a new key. */
 const UNSTORED_MESSAGE_BYTES = 110;
 
+/** What the memory store takes for a message beyond its bytes. */
+const HELD_MESSAGE_BYTES = 24;
+
 /** The components that exist before assembly. */
 export interface Core {
   readonly machine: Machine;
@@ -84,7 +87,9 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   memory.include((sums) => {
     sums.indexes += UNSTORED_MESSAGE_BYTES * publisher.unstoredCount;
     if (!memory.holdsMessages) return;
-    for (const { messages } of recorder.channels.values()) sums.messages += messages.bytes;
+    for (const { messages } of recorder.channels.values()) {
+      sums.messages += messages.bytes + HELD_MESSAGE_BYTES * messages.count;
+    }
   });
   const deliverer = new Deliverer({ ...common, timers, readBytes: settings.buffers?.deliveries });
   const sessions = new Sessions({ ...common, publisher, heartbeatTimeout: settings.heartbeatTimeout });
