@@ -40,6 +40,8 @@ export interface System {
     readonly cores: number;
     readonly cpu: number;
   };
+  /** Returns the bytes of the process that the kernel cannot reclaim. */
+  readonly ownMemory?: () => number;
   /** What the parts of one server share. `serve` derives it from {@link usage}. */
   readonly memory?: MemoryBudget;
   /** Collects garbage at once if memory is short. `ifGrown`: only if it has grown since the last time. */

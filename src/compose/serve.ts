@@ -20,7 +20,11 @@ export type { Host, RunningServer };
 
 /** Starts a server. Rejects with StartFailed, StoreFailed or NetworkFailed after undoing what was started. */
 export async function serve(options: Options, given: Host): Promise<RunningServer> {
-  const memory = new MemoryBudget(given.system.usage?.().memoryLimit, options.streaming.cluster.clustered);
+  const memory = new MemoryBudget(
+    given.system.usage?.().memoryLimit,
+    options.streaming.cluster.clustered,
+    given.system,
+  );
   const host: Host = Object.create(given, { system: { value: { ...given.system, memory }, enumerable: true } });
   const plugins = await pluginsOf(options, host);
   const serving = new Serving(options, host, plugins);

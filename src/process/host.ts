@@ -7,6 +7,7 @@ import type { Host, System } from "../compose/mod.ts";
 import {
   environment,
   openFiles,
+  ownMemory,
   permittedHostName,
   reclaimMemory,
   resourceUsage,
@@ -34,6 +35,7 @@ export function hostOf({ options, log, files, onFatal }: HostRequest): Host {
     ...systemWith(systemFiles((took) => syncTimes.add(took / 1_000))),
     syncTimes,
     usage: resourceUsage,
+    ownMemory,
     reclaimMemory,
     hostName: permittedHostName,
     log: log.streaming,

@@ -52,6 +52,9 @@ const CLIENTS_MAX = 0.8, CLIENTS_MIN = 0.1;
 /** With less room than this share, the server warns. */
 export const SHORT_SHARE = 0.2;
 
+/** A start loads this share of the budget in any case, and more until the process has this share of its limit. */
+const START_MIN = 0.92, PROCESS_MAX = 0.85;
+
 /** What a node tells its leader, which knows the state. In bytes. */
 export interface MemoryReport {
   readonly capacity: number;
@@ -68,8 +71,15 @@ export function emptyStateMemory(): StateMemory {
   return Object.fromEntries(STATE_ITEMS.map((item) => [item, 0])) as StateMemory;
 }
 
+/** The process itself, which only a start consults. */
+export interface ProcessMemory {
+  /** Returns the bytes that the kernel cannot reclaim. */
+  readonly ownMemory?: () => number;
+  readonly reclaimMemory?: (ifGrown?: boolean) => void;
+}
+
 export class MemoryBudget implements MemoryReport {
-  /** The memory beyond the base, of which the budget is a share. A start may fill it with state. */
+  /** The memory beyond the base, of which the budget is a share. */
   readonly pool: number;
   readonly capacity: number;
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
@@ -82,10 +92,14 @@ export class MemoryBudget implements MemoryReport {
   waitForOutput: (bytes: number) => Promise<void> | undefined = () => undefined;
   #items = emptyStateMemory();
   #state = 0;
+  readonly #limit: number;
+  readonly #process: ProcessMemory;
 
   /** `limit` is the process's memory limit in bytes, or 0 if it is unknown. */
-  constructor(limit = 0, isClustered = false) {
-    this.pool = Math.max(POOL_MIN, (limit || Infinity) - (isClustered ? NODE_BASE : STANDALONE_BASE));
+  constructor(limit = 0, isClustered = false, process: ProcessMemory = {}) {
+    this.#limit = limit || Infinity;
+    this.#process = process;
+    this.pool = Math.max(POOL_MIN, this.#limit - (isClustered ? NODE_BASE : STANDALONE_BASE));
     this.capacity = Math.floor(this.pool * (1 - Math.min(SPARE_MAX, Math.max(SPARE_MIN, SPARE_BYTES / this.pool))));
   }
 
@@ -110,6 +124,20 @@ export class MemoryBudget implements MemoryReport {
   get isShort(): boolean {
     const room = Math.min(roomForState(this, this.#state, "addition"), this.#roomForClients);
     return room < SHORT_SHARE * this.capacity;
+  }
+
+  /**
+   * What a start may still load. All that can have been admitted fits. The store of an earlier release or of a higher limit
+   * may have more, which fits as long as the process has room.
+   */
+  get roomAtStart(): number {
+    const free = this.#limit * PROCESS_MAX - (this.#process.ownMemory?.() ?? 0);
+    return Math.max(START_MIN * this.capacity - this.#state, Math.min(this.pool - this.#state, free));
+  }
+
+  /** Collects garbage if memory is short and has grown. */
+  reclaim(): void {
+    this.#process.reclaimMemory?.(true);
   }
 
   setState(items: StateMemory): void {

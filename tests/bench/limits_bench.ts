@@ -44,6 +44,7 @@ async function prepared(site: Site, items: readonly Item[]): Promise<Map<Item, n
 
 /** A node that has almost all of the state replaces it by a snapshot. */
 async function catchUp(site: Site): Promise<void> {
+  site.stage = "catching up";
   await site.kill(2);
   const overwrite = () => site.nats.request(keyOf(0), LARGE_VALUE, { timeout: 30_000 });
   await site.until(async () => "seq" in (await overwrite()).json<object>());
@@ -59,6 +60,7 @@ async function capacityOf(site: Site, items: readonly Item[]): Promise<string> {
   if (items.some(({ isStored }) => isStored)) {
     if (site.deployment.nodes > 1 && items.length === 1 && items[0]?.name === "keys") await catchUp(site);
     const applied = await site.metric(APPLIED);
+    site.stage = `restarting with ${[...counts.values()]}, after a peak of ${site.peak | 0} MB`;
     await site.kill();
     await site.start();
     for (let node = 0; node < site.deployment.nodes; node++) {
@@ -69,6 +71,7 @@ async function capacityOf(site: Site, items: readonly Item[]): Promise<string> {
     >();
     if (offline !== undefined) throw new Error(`offline after a restart: ${Object.keys(offline)}`);
   }
+  site.stage = "making room";
   for (const item of items) await item.free(site);
   const [first] = items;
   await site.until(() => first!.add(site, 0));
@@ -109,7 +112,7 @@ for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
       const result = await Promise.race([run, site.failed]).catch(async (error) => {
         hasFailed = true;
         const cause = await Promise.race([site.failed.catch((cause) => cause), sleep(500)]) ?? error;
-        return `FAILED at ${site.peak | 0} MB: ${cause.message}`;
+        return `FAILED at ${site.peak | 0} MB while ${site.stage}: ${cause.message}`;
       });
       await site.end();
       console.log(`${nodes} × ${megabytes} MB, ${transport}, ${name}: ${result}`);

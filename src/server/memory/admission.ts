@@ -145,10 +145,10 @@ export class MemoryAdmission {
     return this.#leastRoom("addition")[0] < SHORT_SHARE * this.budget.capacity;
   }
 
-  /** What a start may still load. It exceeds what is admitted, so that the stores of earlier releases open too. */
+  /** See {@link MemoryBudget.roomAtStart}. */
   get roomAtStart(): number {
     this.count(0);
-    return this.budget.pool - this.budget.state;
+    return this.budget.roomAtStart;
   }
 
   /** Counts the state, unless the last count is younger than `age`. Returns whether it has. */

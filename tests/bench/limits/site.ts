@@ -19,6 +19,8 @@ const [CLIENT, MQTT, MONITOR, ROUTE, PORTS] = [0, 1, 2, 3, 4];
 export class Site {
   /** The most anonymous memory of any process, in MB. */
   peak = 0;
+  /** What the benchmark is doing, for the report of a failure. */
+  stage = "growing";
   /** Rejects when a process ends that was not killed here. */
   readonly failed: Promise<never>;
   nats!: NatsConnection;
