@@ -9,6 +9,8 @@ export const RESERVE_BYTES = 16 * 1024 * 1024;
 const PIECE_BYTES = 2 * 1024 * 1024, WRITE_BYTES = 128 * 1024;
 
 export class Reserve {
+  /** Releases other space once this reserve is spent. Returns whether there was any. */
+  fallback: ((failure: FileFailed) => boolean) | undefined;
   readonly #files: Files;
   readonly #path: string;
   readonly #size: number;
@@ -67,8 +69,9 @@ export class Reserve {
     try {
       return run();
     } catch (error) {
-      if (!(error instanceof FileFailed) || error.code !== "full" || !this.spend()) throw error;
-      return run();
+      if (!(error instanceof FileFailed) || error.code !== "full") throw error;
+      if (!this.spend() && this.fallback?.(error) !== true) throw error;
+      return this.essential(run);
     }
   }
 

@@ -34,6 +34,9 @@ Deno.test("an essential write is retried once with the reserve's space", () => {
   assert.equal(tries, 2);
   assert.throws(() => reserve.essential(full), { code: "full" });
   assert.equal(tries, 3);
+  reserve.fallback = () => tries < 6;
+  assert.throws(() => reserve.essential(full), { code: "full" });
+  assert.equal(tries, 6);
 });
 
 Deno.test("a follower with a full disk still votes, and catches up once there is space", async () => {

@@ -169,6 +169,7 @@ export class RaftNode {
       changed: (isLow) => this.setDisk("reserve", isLow ? "low" : "ok"),
       handOver: (to) => this.#handOver("is full", to),
     });
+    directory.reserve.fallback = (failure) => this.lowSpace.spend(failure);
   }
 
   /** Starts the node. Committed entries go to `applier`. */

@@ -1,5 +1,6 @@
 /** Another program takes the last bytes or inodes of a disk. */
 import assert from "node:assert/strict";
+import "../../../src/server/admin/mod.ts";
 import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
 import { DISK, diskTest, type DiskUser } from "./disk_user.ts";
 
@@ -61,3 +62,24 @@ diskTest("a node that cannot create a snapshot's channel catches up once it can"
   late.files.onCall = undefined;
   await user.soon("the snapshot", () => late.log.count(/installed snapshot/) > 0);
 });
+
+diskTest(
+  "nodes without inodes and without a reserve for votes record a new membership",
+  [DISK, DISK, DISK],
+  async (user) => {
+    const { site } = user;
+    await user.createStream("S");
+    await user.fillStream("S");
+    const [removed, kept] = site.followers as [SiteNode, SiteNode];
+    for (const node of site.nodes) node.kill(), node.files.remove("/data/streaming/.raft/test-cluster/reserve");
+    for (const node of site.nodes) node.start();
+    await user.soon("the start", () => site.leader !== undefined && site.nodes.every(({ server }) => server));
+    await site.sleep(1_000);
+    site.nodes.forEach(takeInodes);
+    site.awaitsImports = true;
+    await user.request("_STAN.admin.test-cluster.cluster.remove", JSON.stringify({ node: removed.name, force: true }));
+    await user.soon("the removal", () => removed.fatal !== undefined);
+    assert.match(removed.fatal!, /was removed/);
+    assert.equal(kept.fatal, undefined);
+  },
+);

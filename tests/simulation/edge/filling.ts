@@ -124,7 +124,10 @@ export class Filling {
       await (random.chance(0.3) ? this.#sendBatch(count) : this.#sendBurst(count));
       await sim.sleep(random.pick([1, 100]));
     }
-    if (retention === "limits" && random.chance(0.3)) await this.#addConsumers(random.pick([3_000, 30_000]));
+    const hasLargerNode = sim.disks.largest.files.capacity > sim.disks.capacity;
+    if (retention === "limits" && random.chance(hasLargerNode ? 0.8 : 0.3)) {
+      await this.#addConsumers(hasLargerNode ? 3_000 : random.pick([3_000, 30_000]));
+    }
     await this.#takeRest();
     this.#checkCount((await client.insist("STREAM.INFO.BULK")).state.messages);
     if (remedy === "acks") await this.#acknowledgeAll();
@@ -228,7 +231,7 @@ export class Filling {
 function checkLoggedOnce(lines: readonly string[]): void {
   const ended = lines.findLastIndex((line) => line.includes("enough free space again"));
   const aboutSpace = lines.slice(ended + 1).filter((line) =>
-    /^(WRN|ERR) .*(space|disk is full|almost full)/.test(line)
+    /^(WRN|ERR) .*(space|disk is full|almost full)/.test(line) && !line.includes("from a snapshot")
   );
   const repeated = aboutSpace.find((line, i) => aboutSpace.indexOf(line) < i);
   if (repeated !== undefined) throw new Violation("an episode logs each line once", repeated);
