@@ -7,6 +7,8 @@ import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_b
 import { bool, bytes, type Message, message, string, uint64 } from "../../protocol/bytes/schema.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { crc32c, discoverySubject } from "../wire/mod.ts";
+import { latin1 } from "../../protocol/bytes/bytes.ts";
+import { ReplyDelays } from "./reply_delays.ts";
 
 /** A node's description of itself, sent in both requests and replies. */
 export const Presence = message({
@@ -75,7 +77,12 @@ export class Discovery {
   readonly #self: () => Presence;
   readonly #heard: (other: Presence, askedAt: Millis | undefined) => void;
   readonly #subscription: BusSubscription;
-  #asked = 0;
+  readonly #delays = new ReplyDelays();
+  /** It outlives the surveys, so that a late reply prolongs the next one. */
+  #replies: BusSubscription | undefined;
+  /** What the surveys in progress do with a reply, by their number. */
+  readonly #surveys = new Map<number, (other: Presence) => void>();
+  #lastSurvey = 0;
   /** This process's boot id, cached on first use. */
   #boot: string | undefined;
 
@@ -98,27 +105,29 @@ export class Discovery {
     this.#subscription = bus.subscribe(this.#subject, (inbound) => this.#respond(inbound));
   }
 
-  /** Asks all processes every `interval` for `duration`. Returns the last reply of each, by boot id. */
+  /**
+   * Asks all processes every `interval` for `duration`, or for as long as their recent replies took. Returns the last reply
+   * of each, by boot id.
+   */
   async survey(
     duration: Millis,
     enough: (found: ReadonlyMap<string, Presence>) => boolean = () => false,
     interval: Millis = Math.max(50, duration / 8),
   ): Promise<Map<string, Presence>> {
     const found = new Map<string, Presence>();
-    const inbox = this.#inbox();
     const askedAt = this.#clock.now();
-    const end = askedAt + duration;
+    const end = askedAt + Math.max(duration, this.#delays.patience(askedAt));
     let wake = () => {};
-    const subscription = this.#bus.subscribe(inbox, (inbound) => {
-      const other = this.#decode(inbound);
-      if (other === undefined) return;
+    const id = ++this.#lastSurvey;
+    this.#surveys.set(id, (other) => {
       found.set(other.boot, other);
       this.#heard(other, askedAt);
       if (enough(found)) wake();
     });
+    this.#replies ??= this.#bus.subscribe(`${this.#inbox}.*`, (inbound) => this.#replied(inbound));
     try {
       while (this.#clock.now() < end && !enough(found)) {
-        this.ask(inbox);
+        this.ask(`${this.#inbox}.${id}_${Math.floor(this.#clock.now())}`);
         const pause = Math.min(this.#clock.now() + interval, end);
         await new Promise<void>((resolve) => {
           const cancel = this.#clock.wakeAt(pause, resolve);
@@ -129,7 +138,7 @@ export class Discovery {
         });
       }
     } finally {
-      subscription.unsubscribe();
+      this.#surveys.delete(id);
     }
     return found;
   }
@@ -156,11 +165,22 @@ export class Discovery {
 
   close(): void {
     this.#subscription.unsubscribe();
+    this.#replies?.unsubscribe();
   }
 
   /** A Raft subject, so that whatever keeps clients off those also keeps them from reading and forging the replies. */
-  #inbox(): string {
-    return `${this.#subject}.${this.#ownBoot}.${++this.#asked}`;
+  get #inbox(): string {
+    return `${this.#subject}.${this.#ownBoot}`;
+  }
+
+  /** The reply subject ends in the survey's number and the time of the request. */
+  #replied(inbound: Inbound): void {
+    const other = this.#decode(inbound);
+    const subject = latin1(inbound.buffer, inbound.subjectStart, inbound.subjectEnd);
+    const [, id, askedAt] = /\.(\d+)_(\d+)$/.exec(subject) ?? [];
+    if (other === undefined || id === undefined) return;
+    this.#delays.add(other.nodeId, Number(askedAt), this.#clock.now());
+    this.#surveys.get(Number(id))?.(other);
   }
 
   get #ownBoot(): string {

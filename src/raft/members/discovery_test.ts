@@ -59,3 +59,21 @@ Deno.test("a survey repeats its request at the given interval", async () => {
   assert.deepEqual([...(await once).keys()], ["boot-b"]);
   assert.equal(questions(), 1);
 });
+
+Deno.test("a late reply prolongs the next surveys, up to a limit, until the replies are quick again", async () => {
+  const { clock, net, a } = pair();
+  const survey = async (oneWay: number) => {
+    net.delay = () => oneWay;
+    const begun = clock.now();
+    const result = a.survey(150, undefined, 10_000).then((found) => [found.size, clock.now() - begun]);
+    await clock.advance(10_000);
+    return await result;
+  };
+  assert.deepEqual([await survey(150), await survey(150), await survey(0), await survey(0)], [
+    [0, 150],
+    [1, 600],
+    [1, 600],
+    [1, 150],
+  ]);
+  assert.deepEqual([await survey(4_000), await survey(4_000)], [[0, 150], [0, 3_000]]);
+});
