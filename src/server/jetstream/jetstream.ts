@@ -28,7 +28,7 @@ import { messageOperations } from "./api/messages.ts";
 import { StreamPublishes } from "./publish/publishes.ts";
 import type { PageDependencies } from "./page.ts";
 import { type StreamInspector, streamInspector } from "./page_inspector.ts";
-import { pullOperations } from "./consume/pulls.ts";
+import { asBuffered, pullOperations } from "./consume/pulls.ts";
 import { FLOW_SUBJECTS } from "./consume/push_receivers.ts";
 import { republishStored } from "./publish/republishing.ts";
 import { PatternMemory, type PatternMemoryDependencies } from "./limits/pattern_memory.ts";
@@ -295,7 +295,7 @@ export class AccountJetStream {
       this.#checkpointAckStates(true);
     }
     this.#publishes.yield();
-    this.#api.yield();
+    this.#api.yield(Array.from(this.#services.waitingPulls(), (pull) => asBuffered(...pull)));
     this.#acks.yield();
     this.#flow?.unsubscribe();
     this.#flow = undefined;

@@ -42,6 +42,7 @@ import { replyFrom } from "../../../protocol/provenance.ts";
 import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import { NoMemory } from "../../memory/mod.ts";
 import { insufficientMemory } from "../limits/publish_memory.ts";
+import { required } from "../../../protocol/assert.ts";
 
 /** Further requests are refused while this many are in flight. */
 const IN_FLIGHT_MAX = 10_000;
@@ -198,9 +199,11 @@ export class Api {
     for (const pull of pulls) pull.operation.lasting!.resume(pull);
   }
 
-  /** Called when this server stops leading. Requests are then only buffered. */
-  yield(): void {
+  /** Called when this server stops leading. Requests are then only buffered, and so are the pulls that were waiting. */
+  yield(pulls: Iterable<Omit<HeldPull, "operation">> = []): void {
     this.#isLeading = false;
+    const operation = required(this.#operations.get("CONSUMER.MSG.NEXT"), "the operation of pulls");
+    for (const pull of pulls) this.#held.keepPull(latin1(pull.request.reply), { ...pull, operation });
   }
 
   /** Called about once a second on a follower. Without a leader, it tells clients that JetStream is unavailable. */

@@ -13,6 +13,7 @@ import { PullReceivers } from "./pull_receivers.ts";
 import { PushReceivers } from "./push_receivers.ts";
 import type { Receivers } from "./receivers.ts";
 import { sendStatus } from "../statuses.ts";
+import type { PullRequest } from "./pull_requests.ts";
 
 export interface ServicesDependencies extends Omit<ServiceDependencies, "message" | "schedule" | "maxBytes"> {
   readonly nuid: Nuid;
@@ -81,6 +82,12 @@ export class ConsumerServices {
   open(): void {
     this.#isOpen = true;
     if (this.#due.size > 0) this.#turnEnd.schedule();
+  }
+
+  *waitingPulls(): Iterable<readonly [Consumer, PullRequest]> {
+    for (const { consumer, receivers } of this.#services.values()) {
+      if (receivers instanceof PullReceivers) { for (const request of receivers.requests) yield [consumer, request]; }
+    }
   }
 
   /** This server no longer leads. */

@@ -118,6 +118,10 @@ export class PullReceivers implements Receivers {
     return this.#requests.count;
   }
 
+  get requests(): readonly PullRequest[] {
+    return this.#requests.all;
+  }
+
   #dropAbandoned(): void {
     this.#requests.takeOver(({ inbox }) => !this.#bus.isHeard!(inbox));
   }

@@ -14,6 +14,9 @@ import type { Millis } from "../../../protocol/units.ts";
 
 export interface PullRequest {
   readonly inbox: Uint8Array;
+  /** The request as it arrived, and when, for a later leadership of this node. */
+  readonly text: string;
+  readonly at: Millis;
   /** The messages that are left of the batch. */
   left: number;
   /** The bytes that are left of `max_bytes`; `Infinity` without that limit. */
@@ -40,7 +43,7 @@ export function readPullRequest(inbox: Uint8Array, text: string, limits: Limits,
     const refusal = refusalOf(asked, limits) ??
       (isShort ? undefined : refusalOfPriorityOptions(asked.priorityOptions, limits));
     if (refusal !== undefined) return refusal;
-    const request = requestOf(inbox, asked, now);
+    const request = requestOf(inbox, text, asked, now);
     return limits.priority_policy === undefined ? request : { ...request, priorityOptions: asked.priorityOptions };
   } catch (error) {
     if (error instanceof WrongField || error instanceof SyntaxError) return `400 Bad Request - ${error.message}`;
@@ -91,11 +94,18 @@ function refusalOf({ batch, bytes, expires, heartbeat }: Asked, limits: Limits):
   return undefined;
 }
 
-function requestOf(inbox: Uint8Array, { batch, bytes, expires, heartbeat, noWait }: Asked, now: Millis): PullRequest {
+function requestOf(
+  inbox: Uint8Array,
+  text: string,
+  { batch, bytes, expires, heartbeat, noWait }: Asked,
+  now: Millis,
+): PullRequest {
   // A shorter interval would keep the server busy with heartbeats.
   const every = heartbeat > 0 ? Math.max(1, heartbeat / MILLISECOND) : Infinity;
   return {
     inbox,
+    text,
+    at: now,
     left: Math.max(1, batch),
     bytesLeft: bytes > 0 ? bytes : Infinity,
     // A client that subtracts a margin from a short timeout sends a negative duration.

@@ -7,7 +7,7 @@ import type { ConsumerServices } from "./consumer_services.ts";
 import type { ConsumerDependencies } from "../api/consumer_commits.ts";
 import { adopt, findConsumer } from "../api/consumers.ts";
 import type { HeldPull } from "../api/request_replay.ts";
-import { readPullRequest } from "./pull_requests.ts";
+import { type PullRequest, readPullRequest } from "./pull_requests.ts";
 import { sendNoResponders, sendStatus } from "../statuses.ts";
 import { findStream, onStream } from "../api/streams.ts";
 
@@ -50,6 +50,12 @@ function unpin(deps: PullOperationDependencies, request: ApiRequest): ApiReply |
 
 function consumerOf({ machine }: PullOperationDependencies, request: ApiRequest): Consumer | undefined {
   return findStream(machine, request)?.consumers.get(request.names[1] ?? "");
+}
+
+/** Returns a waiting pull as a follower would have buffered it. No consumer is at the position of one that has got a part. */
+export function asBuffered(consumer: Consumer, { inbox, text, at, hasSome }: PullRequest): Omit<HeldPull, "operation"> {
+  const names = [consumer.sub.channel.stream.config.name, consumer.name];
+  return { request: { names, text, reply: inbox }, at, position: hasSome ? -1 : consumer.group.lastSent };
 }
 
 /**
