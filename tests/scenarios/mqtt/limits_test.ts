@@ -253,10 +253,14 @@ siteTest(
   },
 );
 
-siteTest("CONNACK tells a client beyond max_connections the reason", { config: "max_connections: 1" }, async (site) => {
-  const first = await site.connect("a");
-  assert.equal((await site.leader!.tryConnect("b")).connack.reasonCode, 0x97);
-  assert.equal(await first.publish("t", "x"), 0);
-  await first.disconnect();
-  await site.connect("b");
-});
+siteTest(
+  "a client beyond max_connections gets no CONNACK, so that it tries again",
+  { config: "max_connections: 1" },
+  async (site) => {
+    const first = await site.connect("a");
+    await site.leader!.connectInVain("b");
+    assert.equal(await first.publish("t", "x"), 0);
+    await first.disconnect();
+    await site.connect("b");
+  },
+);

@@ -186,7 +186,7 @@ siteTest("a node that is cut off closes its clients before their wills are publi
   site.isolate(two!);
   assert.equal(await victim.closeReason(), 0x89);
   assert.deepEqual(await watcher.drain(), []);
-  assert.equal((await two!.tryConnect("late")).connack.reasonCode, 0x88);
+  await two!.connectInVain("late");
   site.cut.clear();
   await site.sleep(10_000);
   assert.deepEqual(await watcher.drain(), ["will victim"]);
@@ -200,12 +200,12 @@ siteTest(
     const watcher = await leader.connect("watcher");
     await watcher.subscribe("will", 2);
     site.cut.add(`${leader.name}>${follower!.name}`);
-    const first = follower!.tryConnect("twin", will("first"));
+    const first = follower!.connectInVain("twin", will("first"));
     await site.sleep(100);
     await leader.connect("twin");
     site.net.break((from, to) => from.length === 1 && to.length === 1);
     site.cut.clear();
-    assert.equal((await first).connack.reasonCode, 0x89);
+    await first;
     assert.deepEqual(await watcher.drain(), ["will first"]);
   },
 );

@@ -1,5 +1,6 @@
 /** Whole servers with MQTT ports, built from configuration files, on a virtual clock, network and disks. */
 import assert from "node:assert/strict";
+import { generate } from "mqtt-packet";
 import { builtIns } from "../../../src/compose/built_ins.ts";
 import type { System } from "../../../src/compose/registry.ts";
 import { type RunningServer, serve } from "../../../src/compose/serve.ts";
@@ -258,6 +259,13 @@ export class SiteNode {
     wire.sendConnect(clientId, more);
     wire.connack = await wire.next("connack");
     return wire;
+  }
+
+  /** Resolves when the server has closed the connection without a CONNACK. */
+  async connectInVain(clientId: string, more: object = {}): Promise<void> {
+    const connection = await this.dial(1883);
+    await connection.write(generate({ cmd: "connect", protocolVersion: 5, clientId, ...more }, { protocolVersion: 5 }));
+    assert.equal(await connection.read(new Uint8Array(1)), 0);
   }
 
   async connect(clientId: string, more: object = {}, version: 3 | 4 | 5 = 5): Promise<MqttWire> {

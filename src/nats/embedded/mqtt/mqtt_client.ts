@@ -70,7 +70,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
 
   stranded(): void {
     // A CONNECT has its own timeout.
-    if (this.isAccepted) this.disconnect({ ...NO_BROKER, reason: Reason.busy });
+    if (this.isAccepted) this.disconnect(NO_BROKER);
   }
 
   /** After a reload, the will and the shared subscriptions follow the new permissions. */

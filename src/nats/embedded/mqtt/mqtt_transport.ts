@@ -25,13 +25,17 @@ const CONNECT_TIMEOUT: Millis = 10_000;
 const LINGER_TIME: Millis = 1_000;
 
 export const NO_BROKER: Refusal = {
-  reason: Reason.unavailable,
+  reason: Reason.busy,
   text: 'no MQTT broker replies: the cluster needs a leader, routes between its nodes, and "mqtt" on each of them',
 };
 
+/** These conditions pass, so they get no CONNACK: MQTT.js connects again after a close, but never after a refusal. */
+const PASSING: ReadonlySet<number> = new Set([Reason.busy, Reason.shuttingDown]);
+
 /** The reason codes for the close reasons that all clients share. Any other is a matter of authorization. */
 const SHARED_REASONS: ReadonlyMap<string, number> = new Map([
-  ["Maximum Connections Exceeded", Reason.quotaExceeded],
+  ["Authentication Timeout", Reason.busy],
+  ["Maximum Connections Exceeded", Reason.busy],
   ["Maximum Account Connections Exceeded", Reason.quotaExceeded],
   ["Maximum Subscriptions Exceeded", Reason.quotaExceeded],
 ]);
@@ -113,7 +117,7 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
 
   override close(reason: string, flush = false): void {
     if (reason === "Server Shutdown" && !this.closed) {
-      this.#tell(this.isAccepted ? Reason.shuttingDown : Reason.unavailable, "the server shuts down");
+      this.#tell(Reason.shuttingDown, "the server shuts down");
     } else if (reason === "Kicked" && !this.closed && this.isAccepted) {
       this.#tell(Reason.administrativeAction, "an administrator has closed the connection");
     }
@@ -236,7 +240,7 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
   /** Before MQTT 5 only a CONNACK can name a reason, and none for an invalid packet. */
   #tell(reason: number, text: string): void {
     const { version } = this;
-    if (version === undefined) return;
+    if (version === undefined || (!this.isAccepted && PASSING.has(reason))) return;
     const isInvalid = reason === Reason.malformed || reason === Reason.protocolError || reason === Reason.invalidTopic;
     if (version < 5 && (this.isAccepted || isInvalid)) return;
     const encode = (text?: string) => {
