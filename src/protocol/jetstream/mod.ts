@@ -33,3 +33,4 @@ export {
 } from "./consumers/priority_groups.ts";
 export { Names } from "./unique_names.ts";
 export { CLIENTS_ONLY_HEADER, provenanceOf, withAudience } from "./destinations.ts";
+export { skipsFullQueues } from "./consumers/consumer_metadata.ts";

@@ -35,6 +35,7 @@ import { resumeWill } from "./wills.ts";
 import { required } from "../../protocol/assert.ts";
 import { adoptRetained, isAdoptionDue } from "./adoption.ts";
 import { memoryOfAccount } from "./account_memory.ts";
+import { overtake } from "./subscription_records.ts";
 
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
@@ -177,7 +178,7 @@ export class AccountBroker {
       ...{ ...deps, log, retained, schedule: this.#schedule, failed: this.#failed },
       subscriptions: new Subscriptions(tap, rights),
       rights,
-      router: new Router(deps, tap, log, retained),
+      router: new Router(deps, tap, log, retained, (session, subject) => overtake(parts, session, subject)),
       captures: new Captures(deps, tap, log, this.#schedule),
       accepted: new Accepted(log, deps.clock),
     };

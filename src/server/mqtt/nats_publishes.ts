@@ -8,6 +8,7 @@ import { millisFromNanos } from "../../protocol/units.ts";
 import { deliveryIn } from "../jetstream/mod.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { aged } from "./records.ts";
+import { skipsFullQueues } from "../../protocol/jetstream/mod.ts";
 
 /** Further messages are refused while those that await their turn have this size. */
 const WAITING_BYTES = 32 * 1024 * 1024;
@@ -43,9 +44,8 @@ function publish(parts: AccountParts, request: NatsPublish, done: Done): void {
   const message = currentMessage(parts, request);
   // An expired message still replaces the retained one.
   const recipients = message.lifetime === 0 ? [] : subscriptions.recipientsOf(message, undefined);
-  // Nobody reads a consumer's count of missed queues, so its stream keeps the message until every queue has space.
   const text = router.refusalOf(message, recipients) ??
-    (request.ackSubject === undefined ? undefined : router.refusalToQueue(message, recipients));
+    (waitsForQueues(parts, request) ? router.refusalToQueue(message, recipients) : undefined);
   if (text !== undefined) {
     counters.refused++;
     const line = () => `MQTT: a message from NATS in account ${JSON.stringify(account)} is not stored: ${text}`;
@@ -59,6 +59,14 @@ function publish(parts: AccountParts, request: NatsPublish, done: Done): void {
   router.route(message, recipients);
   const missed = traffic.missed - missedBefore;
   log.afterQuorum(() => done({ queued: recipients.filter(({ qos }) => qos > 0).length - missed, missed }));
+}
+
+/** Nobody reads a consumer's count of missed queues, so by default its stream keeps the message until all have space. */
+function waitsForQueues(parts: AccountParts, { ackSubject }: NatsPublish): boolean {
+  if (ackSubject === undefined) return false;
+  const { stream = "", consumer = "" } = deliveryIn(ackSubject) ?? {};
+  const config = parts.machine.state.streams.get(stream)?.consumers.get(consumer)?.config;
+  return config === undefined || !skipsFullQueues(config);
 }
 
 /** The lifetime of a consumer's message began when its stream stored it. */

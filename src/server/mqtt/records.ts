@@ -77,6 +77,8 @@ export interface Owed {
   readonly unqueued: Sequence;
   /** The subscription has got the messages from this one on when they were published. */
   readonly end: Sequence;
+  /** These are not sent, because the session has got a newer message on their topic. */
+  readonly overtaken?: readonly Sequence[] | undefined;
 }
 
 /** The packet identifier of an entry, in place of the one that follows from its sequence. */
@@ -190,7 +192,12 @@ const ATTEMPT: Shape<Attempt> = {
   imported: optional((value) => isObject(value) && Object.values(value).every(isSequence)),
 };
 
-const OWED: Shape<Owed> = { unconfirmed: isSequence, unqueued: isSequence, end: isSequence };
+const OWED: Shape<Owed> = {
+  unconfirmed: isSequence,
+  unqueued: isSequence,
+  end: isSequence,
+  overtaken: optional((value) => Array.isArray(value) && value.every(isSequence)),
+};
 
 const MESSAGE = { subject: isText, qos: isUpTo(2), retain: isFlag, lifetime: isLifetime };
 

@@ -33,13 +33,13 @@ export class Retained {
   }
 
   has(subject: string): boolean {
-    return this.#sequenceOf(subject) > 0;
+    return this.sequenceOf(subject) > 0;
   }
 
   /** Returns what the stream counts for the subject's message; 0 before that is committed. */
   sizeOf(subject: string): number {
     const { index } = this.#log;
-    const sequence = this.#sequenceOf(subject);
+    const sequence = this.sequenceOf(subject);
     return index.has(sequence) ? index.sizeAt(sequence) : 0;
   }
 
@@ -47,7 +47,7 @@ export class Retained {
   set(message: MqttMessage): void {
     const log = this.#log;
     const { subject, payload } = message;
-    const previous = this.#sequenceOf(subject);
+    const previous = this.sequenceOf(subject);
     if (previous > 0) this.#discard(previous, subject);
     else if (payload.length === 0) return;
     // A full disk must not prevent a deletion. Otherwise it is appended, to be durable before the receipt that follows.
@@ -93,7 +93,7 @@ export class Retained {
     return sequences.sort((a, b) => a - b);
   }
 
-  #sequenceOf(subject: string): Sequence {
+  sequenceOf(subject: string): Sequence {
     const sequence = this.#appended.get(subject) ?? this.#log.index.subject(PREFIX + subject)?.last ?? 0;
     return this.#log.isRemoving(sequence) ? 0 : sequence;
   }

@@ -121,7 +121,12 @@ export class RetainedFeed {
     } else {
       try {
         const chunk = await this.#read(subscription, owed, progress);
-        const rest = this.#send(subscription, owed, chunk);
+        // A message of a NATS client may have overtaken one during the read.
+        const rest = this.#send(
+          subscription,
+          this.#session.subscriptions.get(subscription.filter)?.owed ?? owed,
+          chunk,
+        );
         progress.next = chunk.next;
         if (subscription.qos > 0) updateSubscription(this.#parts, { ...subscription, owed: rest });
         return true;
@@ -168,7 +173,9 @@ export class RetainedFeed {
   #send(subscription: Subscription, owed: Owed, { messages, next }: Chunk): Owed {
     const { router, log, host: { limits } } = this.#parts;
     const peer = this.#peer;
+    const overtaken = new Set(owed.overtaken);
     for (const [sequence, message] of messages.splice(0)) {
+      if (overtaken.has(sequence)) continue;
       const recipient = { ...recipientOf(subscription, message), retain: true };
       if (recipient.qos > 0 && sequence < owed.unqueued) continue;
       const isQueued = recipient.qos > 0 && this.#session.queue.bytes + sizeOf(message) <= limits.maxQueuedBytes &&

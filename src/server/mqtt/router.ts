@@ -9,22 +9,28 @@ import { longSubjectMemoryOf, type Retained } from "./retained.ts";
 import type { Record, SessionLog } from "./session_log.ts";
 import type { Recipient } from "./subscriptions.ts";
 import { refusalOfRecords } from "./account_memory.ts";
+import type { Session } from "./session.ts";
 
 const EMPTY = new Uint8Array(0);
 /** The most that a subscription identifier adds to an entry. */
 const IDENTIFIER_BYTES = 10;
+
+/** Called before a session that is owed retained messages gets a newer one on this subject. */
+type Overtake = (session: Session, subject: string) => void;
 
 export class Router {
   readonly #deps: AccountDependencies;
   readonly #tap: AccountTap;
   readonly #log: SessionLog;
   readonly #retained: Retained;
+  readonly #overtake: Overtake;
 
-  constructor(deps: AccountDependencies, tap: AccountTap, log: SessionLog, retained: Retained) {
+  constructor(deps: AccountDependencies, tap: AccountTap, log: SessionLog, retained: Retained, overtake: Overtake) {
     this.#deps = deps;
     this.#tap = tap;
     this.#log = log;
     this.#retained = retained;
+    this.#overtake = overtake;
   }
 
   /** Returns why the limits do not admit what the message would store. */
@@ -73,6 +79,7 @@ export class Router {
   route(message: MqttMessage, recipients: readonly Recipient[], closing?: Record): Sequence {
     const log = this.#log;
     const queued = message.qos === 0 ? [] : recipients.filter((each) => each.qos > 0 && this.#hasSpace(each, message));
+    for (const { session, isOwed } of queued) if (isOwed === true) this.#overtake(session, message.subject);
     if (queued.length > 0) this.#enqueue(message, queued, closing === undefined ? 0 : 1);
     const sequence = closing === undefined ? 0 : log.append(...closing);
     if (queued.length < recipients.length) log.after(() => this.cast(message, recipients));
@@ -81,12 +88,14 @@ export class Router {
 
   /** Sends the message to the recipients with QoS 0 now. */
   cast(message: MqttMessage, recipients: readonly Recipient[]): void {
-    for (const { session: { peer }, qos, retain, identifiers, group } of recipients) {
+    for (const { session, qos, retain, identifiers, group, isOwed } of recipients) {
+      const { peer } = session;
       if (qos > 0 || peer === undefined) continue;
       if (peer.link.isCongested) {
         this.#dropFor(peer.link.node);
         continue;
       }
+      if (isOwed === true) this.#overtake(session, message.subject);
       const connection = peer.id;
       peer.send({
         kind: "deliver",

@@ -1,7 +1,12 @@
 /** Changes a session's subscriptions in memory and in the stream. */
 import type { AccountParts } from "./account_parts.ts";
 import { encodeRecord, Kind, type SubscriptionRecord } from "./records.ts";
-import type { Subscription } from "./session.ts";
+import { type Session, type Subscription } from "./session.ts";
+import { natsPatternsOf } from "../../protocol/mqtt/mod.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
+
+/** Each further one would rewrite all. After a restart, the earlier ones are sent although they were overtaken. */
+const OVERTAKEN_STORED = 256;
 
 export function storeSubscription({ log, subscriptions }: AccountParts, subscription: Subscription): void {
   const { session, filter, qos, noLocal, retainAsPublished, retainHandling, identifier, request, denied, owed } =
@@ -15,7 +20,7 @@ export function storeSubscription({ log, subscriptions }: AccountParts, subscrip
     identifier,
     request,
     denied,
-    owed,
+    owed: owed?.overtaken === undefined ? owed : { ...owed, overtaken: owed.overtaken.slice(-OVERTAKEN_STORED) },
   };
   const sequence = log.append(`${Kind.subscription}.${session.id}`, encodeRecord(record));
   const replaced = subscriptions.add({ ...subscription, sequence });
@@ -31,4 +36,15 @@ export function updateSubscription(parts: AccountParts, subscription: Subscripti
 export function removeSubscription({ log, subscriptions }: AccountParts, subscription: Subscription): void {
   subscriptions.remove(subscription);
   log.remove(subscription.sequence);
+}
+
+/** The session gets a message on this subject, so the older one that is retained there must not follow it. */
+export function overtake(parts: AccountParts, session: Session, subject: string): void {
+  const sequence = parts.retained.sequenceOf(subject);
+  for (const subscription of sequence === 0 ? [] : [...session.subscriptions.values()]) {
+    const { owed, pattern } = subscription;
+    if (owed === undefined || sequence < owed.unconfirmed || sequence >= owed.end) continue;
+    if (owed.overtaken?.includes(sequence) || !natsPatternsOf(pattern).some((each) => matches(each, subject))) continue;
+    updateSubscription(parts, { ...subscription, owed: { ...owed, overtaken: [...owed.overtaken ?? [], sequence] } });
+  }
 }

@@ -21,6 +21,8 @@ const NO_IDENTIFIERS: number[] = [];
 export interface Recipient extends Entry {
   readonly session: Session;
   readonly group: string;
+  /** Whether a matching subscription has yet to get retained messages. */
+  readonly isOwed?: boolean;
 }
 
 /** While the subscriptions of its session are merged. */
@@ -108,7 +110,8 @@ export class Subscriptions {
         const { session, noLocal } = subscription;
         if (noLocal && session.record.clientId === publisherId) continue;
         if (this.#rights.accessOf(subscription, message.subject) === "denied") continue;
-        const recipient = recipientOf(subscription, message);
+        const plainly = recipientOf(subscription, message);
+        const recipient = subscription.owed === undefined ? plainly : { ...plainly, isOwed: true };
         const place = places?.get(session) ?? recipients.length;
         const earlier = recipients[place];
         places?.set(session, place);
@@ -208,7 +211,16 @@ function merged(a: NewRecipient, b: NewRecipient): NewRecipient {
   const qos = Math.max(a.qos, b.qos) as Qos;
   const identifiers = a.identifiers.length === 0 ? b.identifiers : a.identifiers;
   if (identifiers !== b.identifiers) identifiers.push(...b.identifiers);
-  return { session: a.session, group: a.group, qos, retain: a.retain || b.retain, identifiers, shared: a.shared };
+  const isOwed = a.isOwed === true || b.isOwed === true;
+  return {
+    session: a.session,
+    group: a.group,
+    qos,
+    retain: a.retain || b.retain,
+    identifiers,
+    shared: a.shared,
+    isOwed,
+  };
 }
 
 /** Takes turns among the connected members that keep up. Without one, the member with the shortest queue is chosen. */

@@ -67,3 +67,24 @@ siteTest("retained messages continue on the session's next connection, and then 
   await second.disconnect();
   assert.deepEqual(await (await site.connect("sub", PERSISTENT)).drain(), []);
 });
+
+for (const qos of [0, 1] as const) {
+  for (const changesLeader of [false, true]) {
+    const name = `no retained message with QoS ${qos} follows a newer one${
+      changesLeader ? ", after a leader change" : ""
+    }`;
+    siteTest(name, { nodes: 3, ...SMALL_BUFFERS }, async (site) => {
+      const publisher = await retainAll(site);
+      const reader = await connectSlowly(site.followers[0]!);
+      await reader.subscribe("r/#", qos);
+      await publisher.publish(TOPICS.at(-2)!, "newer", 2);
+      const sizes = new Map<string, number>();
+      while (!sizes.has(TOPICS.at(-1)!)) {
+        const { topic, payload } = await reader.receive();
+        sizes.set(topic, payload.length);
+        if (changesLeader && payload.length === "newer".length) site.leader!.kill(true);
+      }
+      assert.deepEqual(TOPICS.filter((topic) => sizes.get(topic) !== 50_000), [TOPICS.at(-2)]);
+    });
+  }
+}

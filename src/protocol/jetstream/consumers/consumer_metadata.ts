@@ -8,8 +8,10 @@ import type { ConsumerConfig } from "./consumer_config.ts";
 import { isLiteralSubject } from "../names.ts";
 import { type StreamConfig, takesIn } from "../streams/stream_config.ts";
 import { DEAD_LETTER } from "../destinations.ts";
+import { MQTT_FEED } from "../../mqtt_names.ts";
 
 export const ORDER_BY = "nss.order_by";
+const FULL_QUEUES = "nss.full_queues";
 
 export interface MetadataOptions {
   /** The positions of the subject tokens that form the ordering key, ascending from 1. Empty: the whole subject. */
@@ -22,12 +24,24 @@ export interface MetadataOptions {
 export function withMetadataOptions(config: ConsumerConfig, stream?: StreamConfig): ConsumerConfig | ApiError {
   const { [ORDER_BY]: order = "", [DEAD_LETTER]: subject = "" } = config.metadata ?? {};
   const refusal = (order === "" ? undefined : refusalOfOrder(order, config)) ??
-    (subject === "" ? undefined : refusalOfDeadLetter(subject, config, stream));
+    (subject === "" ? undefined : refusalOfDeadLetter(subject, config, stream)) ?? refusalOfFullQueues(config);
   return refusal ?? {
     ...config,
     ...(order === "" ? {} : { order_by: positionsOf(order) }),
     ...(subject === "" ? {} : { dead_letter: subject }),
   };
+}
+
+/** Whether the MQTT broker passes over a recipient with a full queue, instead of refusing the consumer's message. */
+export function skipsFullQueues({ metadata }: ConsumerConfig): boolean {
+  return metadata?.[FULL_QUEUES] === "skip";
+}
+
+function refusalOfFullQueues({ metadata, deliver_subject: subject }: ConsumerConfig): ApiError | undefined {
+  const value = metadata?.[FULL_QUEUES];
+  if (value === undefined) return undefined;
+  if (value !== "wait" && value !== "skip") return refusal(FULL_QUEUES, `is ${quoted(value)}: use "wait" or "skip"`);
+  return subject === MQTT_FEED ? undefined : refusal(FULL_QUEUES, `needs the deliver subject ${MQTT_FEED}`);
 }
 
 function positionsOf(order: string): number[] {

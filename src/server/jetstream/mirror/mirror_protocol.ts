@@ -59,6 +59,7 @@ export interface OriginConsumer {
 /** The numbers in the reply subject of a delivery. */
 export interface DeliveryInfo {
   readonly stream: string;
+  readonly consumer: string;
   readonly sequence: Sequence;
   /** The consumer sequence. */
   readonly number: number;
@@ -224,6 +225,7 @@ export function deliveryIn(ackSubject: string): DeliveryInfo | undefined {
   const [sequence, number, time, pending] = numbers as [string, string, string, string];
   const info = {
     stream: tokens[from - 3] ?? "",
+    consumer: tokens[from - 2] ?? "",
     sequence: Number(sequence),
     number: Number(number),
     pending: Number(pending),
