@@ -62,11 +62,16 @@ export function segmentNumbers(files: Files, directory: string): number[] {
     .sort((a, b) => a - b);
 }
 
-/** Reads at most `limit` bytes from the start of a segment. */
-export function readSegment(files: Files, path: string, limit = Infinity): Uint8Array {
+/** Reads at most `limit` bytes from the start of a segment, into a buffer from `allocate`. */
+export function readSegment(
+  files: Files,
+  path: string,
+  limit = Infinity,
+  allocate = (size: number): Uint8Array => new Uint8Array(size),
+): Uint8Array {
   const file = files.open(path, { mode: "read" });
   try {
-    const bytes = new Uint8Array(Math.min(limit, file.size()));
+    const bytes = allocate(Math.min(limit, file.size()));
     const got = file.readAt(bytes, 0);
     return got === bytes.length ? bytes : bytes.subarray(0, got);
   } finally {
@@ -102,6 +107,8 @@ class Recovery {
   /** The index of the newest base or restart record. */
   #told = 0;
   #corruption: WalCorruption | undefined;
+  /** Shared by all segments. No garbage is collected during the recovery, and the log may be larger than the memory. */
+  #buffer = new Uint8Array(0);
 
   constructor(readonly files: Files, readonly directory: string) {}
 
@@ -130,9 +137,15 @@ class Recovery {
     };
   }
 
+  /** Segments differ by about the size of an entry, so a new buffer has some to spare. */
+  #bufferOf(size: number): Uint8Array {
+    if (size > this.#buffer.length) this.#buffer = new Uint8Array(Math.ceil(1.25 * size));
+    return this.#buffer.subarray(0, size);
+  }
+
   #readSegment(number: number, gap: boolean, isLast: boolean): void {
     const path = segmentPath(this.directory, number);
-    const bytes = readSegment(this.files, path);
+    const bytes = readSegment(this.files, path, Infinity, (size) => this.#bufferOf(size));
     if (gap) return this.#fail(path, 0, "the segment before this one is missing");
     const header = decodeSegmentHeader(bytes);
     if (typeof header === "string") return this.#fail(path, 0, header);

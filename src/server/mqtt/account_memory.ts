@@ -5,6 +5,8 @@ import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
 import { memoryOfSubject, ROW_BYTES } from "../../streaming/mod.ts";
 
 const RECEIPT_BYTES = 256;
+/** An account's limit counts the most that a session or a subscription takes. The budget counts what they usually take. */
+const USUAL_SHARE = 2 / 3;
 /** A queued message has an entry, and with QoS 2 a completion. */
 const ENTRY_BYTES = 2 * ROW_BYTES;
 
@@ -25,7 +27,7 @@ export function refusalOfMemory(
 
 /** Returns what the account's broker takes beyond its stream's index. */
 export function memoryOfAccount({ subscriptions, held }: AccountParts): number {
-  return held.sessionBytes + subscriptions.bytes + RECEIPT_BYTES * held.receipts;
+  return USUAL_SHARE * (held.sessionBytes + subscriptions.bytes) + RECEIPT_BYTES * held.receipts;
 }
 
 /** Returns why the server has no memory for the records of a message. Replacing a retained message takes none. */
