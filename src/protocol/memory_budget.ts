@@ -49,6 +49,7 @@ export type StateClass = keyof typeof CEILINGS;
 
 /** Clients take no more than the first share, and get the second whatever the state takes, so an operator can connect. */
 const CLIENTS_MAX = 0.8, CLIENTS_MIN = 0.1;
+const SUBSCRIPTIONS_MORE = 0.02;
 /** With less room than this share, the server warns. */
 export const SHORT_SHARE = 0.2;
 
@@ -151,7 +152,17 @@ export class MemoryBudget implements MemoryReport {
     assert(this.held[item] >= 0, "clients release no more memory than they have taken");
   }
 
-  /** Whether a connection or a subscription of this size fits. */
+  /** A connection that was admitted needs a few subscriptions, so those may go a little further. */
+  admitsSubscription(bytes: number): boolean {
+    return this.admitsClient(bytes - SUBSCRIPTIONS_MORE * this.capacity);
+  }
+
+  /** Whether connections must return the buffers that they do not use. */
+  get isShortForClients(): boolean {
+    return this.#roomForClients < CLIENTS_MIN * this.capacity;
+  }
+
+  /** Whether a connection of this size fits. */
   admitsClient(bytes: number): boolean {
     if (this.clients + bytes <= CLIENTS_MIN * this.capacity) return true;
     this.refresh();

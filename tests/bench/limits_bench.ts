@@ -38,6 +38,7 @@ async function grow(site: Site, counts: Map<Item, number>, isEnough = async () =
 
 async function prepared(site: Site, items: readonly Item[]): Promise<Map<Item, number>> {
   await site.start();
+  site.stage = `growing from ${site.memories[0]! | 0} MB`;
   for (const item of items) await item.prepare?.(site);
   return new Map(items.map((item) => [item, 0]));
 }

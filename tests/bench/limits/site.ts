@@ -20,7 +20,7 @@ export class Site {
   /** The most anonymous memory of any process, in MB. */
   peak = 0;
   /** What the benchmark is doing, for the report of a failure. */
-  stage = "growing";
+  stage = "starting";
   /** Rejects when a process ends that was not killed here. */
   readonly failed: Promise<never>;
   nats!: NatsConnection;

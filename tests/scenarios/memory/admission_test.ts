@@ -147,6 +147,12 @@ siteTest("clients and state leave each other a share", SMALL, async (site) => {
   await assert.rejects(site.leader!.nats());
   assert.ok(site.leader!.log.count(/insufficient memory for another connection/) > 0);
   assert.equal((await put(nats, keyOf(0))).error, undefined);
+  await nats.subscribe("another");
+  await nats.publish("another", "1");
+  assert.equal((await nats.next("another")).payload, "1");
+  const idle = await used(site.leader!, "connections");
+  for (const device of devices.slice(0, 20)) await device.publish("nobody", "x".repeat(20_000));
+  assert.ok(await used(site.leader!, "connections") < idle + 50_000);
   for (const device of devices) device.drop();
   assert.ok(await used(site.leader!, "connections") < 100_000);
 

@@ -41,6 +41,7 @@ siteTest("a stream that does not fit is offline, and intact with more memory", L
   const { streams, missing } = await nats.api("STREAM.LIST");
   assert.deepEqual([streams.length, missing, (await nats.api("STREAM.NAMES")).streams], [1, ["K"], ["K", "Z"]]);
   assert.equal(await site.leader!.metric('nss_problem{about="server",code="memory_low"'), 1);
+  assert.ok((await site.leader!.page("/jsz")).messages >= KEYS);
   assert.equal((await put(nats, "Z.b")).seq, 2);
 
   await site.sleep(60_000);

@@ -92,6 +92,13 @@ export class ReadBuffer {
     this.bytes = fitting;
   }
 
+  /** Returns to the smallest size, unless a frame is incomplete. */
+  shrink(): void {
+    if (this.filled > 0 || this.bytes.length <= this.#sizes.smallest) return;
+    this.bytes = new Uint8Array(this.#sizes.smallest);
+    this.#outgrown = undefined;
+  }
+
   #fitting(wasFull: boolean, wanted: number): number {
     const { filled, bytes: { length: size } } = this;
     const { smallest, kept } = this.#sizes;

@@ -206,6 +206,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         if (this.#closed) return;
         const { length } = buffer.bytes;
         buffer.consume(used, count, wanted, meter.isReserving);
+        if (length > this.#buffers.smallest && memory.isShortForClients) buffer.shrink();
         if (buffer.bytes.length < length) this.release();
         if (meter.isBeforeLogin) meter.holdForLogin(buffer.bytes.length);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);

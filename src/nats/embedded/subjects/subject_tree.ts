@@ -145,7 +145,7 @@ export class SubjectTree<Local extends Interest, Route> {
   /** Whether the tree would take at most `limit` bytes with another interest in the subject, and the budget admits that. */
   hasSpaceFor(subject: ByteText, limit: number): boolean {
     const bytes = INTEREST_BYTES + subject.length + NODE_BYTES * tokenCount(subject);
-    return this.#bytes + bytes <= limit && this.#memory?.admitsClient(bytes) !== false;
+    return this.#bytes + bytes <= limit && this.#memory?.admitsSubscription(bytes) !== false;
   }
 
   #count(bytes: number): void {

@@ -15,6 +15,8 @@ export interface Contents {
 
 /** Like the channel's last sequence, the counters leave out publishes that are not stored yet. */
 export function contentsOf({ stream, last }: StreamChannel, log: MessageLog): Contents {
+  // Monitoring must not show an offline stream as empty. The store's counters may include removed messages.
+  if (stream.isOffline === true) return { first: log.first, count: log.count, bytes: log.bytes, gone: 0, subjects: 0 };
   const { contents, staged, unstagedTotals } = stream;
   const unstaged = staged > 0 ? unstagedTotals : undefined;
   const totals = unstaged ?? contents;
