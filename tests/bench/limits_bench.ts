@@ -97,6 +97,10 @@ async function estimateOf(site: Site, [item]: readonly Item[]): Promise<string> 
   return text;
 }
 
+// The runtime's first start compiles the code, which takes more memory than these limits.
+const first = new Site({ nodes: 1, megabytes: 1_024, isSecure: true });
+await first.start().finally(() => first.end());
+
 let hasFailed = false;
 const isEstimating = Deno.args.includes("estimates");
 for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {

@@ -3,7 +3,7 @@
  * library keeps freed memory, which is fine only if there is plenty.
  */
 import { systemFunctions } from "../c_library.ts";
-import { returnMemory } from "./idle_memory.ts";
+import { type Collection, returnMemory } from "./idle_memory.ts";
 import { memoryLimit } from "./memory_limit.ts";
 import { ownMemory } from "../process.ts";
 
@@ -27,7 +27,7 @@ export function keepWithin(limit: number): () => void {
     const used = ownMemory();
     if (isReturning || !plan.isDue(used)) return;
     isReturning = true;
-    await returnMemory(limit - used > HEADROOM ? "incremental" : "regular");
+    await returnMemory(plan.collectionAt(used));
     plan.returned(ownMemory());
     isReturning = false;
   }, INTERVAL);
@@ -69,7 +69,14 @@ export class PressurePlan {
   /** `used` is in bytes. Memory that is really needed does not trigger one collection after another. */
   isDue(used: number): boolean {
     this.#least = Math.min(this.#least, used);
-    return used > 0.6 * this.#limit && used > this.#least + this.#limit / 16;
+    const step = Math.max(this.#limit / 128, Math.min(this.#limit / 16, (this.#limit - this.#least) / 3));
+    return used > 0.6 * this.#limit && used > this.#least + step;
+  }
+
+  /** Close to the limit, V8 must also release the pages that it keeps in reserve. */
+  collectionAt(used: number): Collection {
+    const free = this.#limit - used;
+    return free < this.#limit / 8 ? "last-resort" : free > HEADROOM ? "incremental" : "regular";
   }
 
   returned(used: number): void {

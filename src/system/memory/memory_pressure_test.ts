@@ -9,3 +9,11 @@ Deno.test("memory is returned above three fifths of the limit, and again after i
   plan.returned(80);
   assert.deepEqual([80, 86, 87, 65, 72].map((used) => plan.isDue(used)), [false, false, true, false, true]);
 });
+
+Deno.test("close to the limit, a collection comes sooner and releases more", () => {
+  const [plan, megabytes] = [new PressurePlan(128 * 2 ** 20), 2 ** 20];
+  plan.returned(116 * megabytes);
+  assert.deepEqual([119, 121].map((used) => plan.isDue(used * megabytes)), [false, true]);
+  const collections = [80, 100, 120].map((used) => plan.collectionAt(used * megabytes));
+  assert.deepEqual(collections, ["incremental", "regular", "last-resort"]);
+});

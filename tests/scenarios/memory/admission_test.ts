@@ -143,7 +143,7 @@ siteTest("clients and state leave each other a share", SMALL, async (site) => {
   const devices = [];
   while ((devices[devices.length] = await site.leader!.tryConnect(`d${devices.length}`)).connack.reasonCode === 0);
   assert.equal(devices.at(-1)!.connack.reasonCode, 0x97);
-  assert.ok(devices.length > 600 && devices.length < 900, `${devices.length} connections`);
+  assert.ok(devices.length > 700 && devices.length < 1_100, `${devices.length} connections`);
   await assert.rejects(site.leader!.nats());
   assert.ok(site.leader!.log.count(/insufficient memory for another connection/) > 0);
   assert.equal((await put(nats, keyOf(0))).error, undefined);

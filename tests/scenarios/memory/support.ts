@@ -50,7 +50,7 @@ export async function untilRefused(
   attempt: (i: number) => Promise<Ack["error"]>,
   text = /the server/,
 ): Promise<number> {
-  for (let i = 0; i < 20_000; i++) {
+  for (let i = 0; i < 2_000; i++) {
     const error = await attempt(i);
     if (error === undefined) continue;
     assert.equal(error.err_code, 10023, error.description);

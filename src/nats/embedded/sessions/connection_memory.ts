@@ -2,8 +2,8 @@
 import type { Connection } from "../../../ports/network.ts";
 
 const PLAIN_BYTES = 10_500;
-/** These come on top. */
-const TLS_BYTES = 31_500, WEB_SOCKET_BYTES = 14_000;
+/** These come on top. Handshakes leave freed memory between the sessions, which counts too. */
+const TLS_BYTES = 38_000, WEB_SOCKET_BYTES = 14_000;
 
 /** For the log. The client gets the error of `max_connections`, which its library knows. */
 export const NO_MEMORY_TO_CONNECT =
