@@ -189,8 +189,8 @@ export function searchFrom(messages: MessageLog, from: Sequence, timestamp: Nano
 export interface MessageSummary {
   /** Replaces the summary. After a failure there is none. */
   write(pieces: Iterable<Uint8Array>): void;
-  /** Returns the pieces up to the first corrupt one, each in a separate buffer that the caller owns. A summary of more than `bytesMax` has none. */
-  read(bytesMax?: number): Iterable<Uint8Array>;
+  /** Returns the pieces up to the first corrupt one, each in a separate buffer that the caller owns. There are none unless `fits` accepts their size. */
+  read(fits?: (bytes: number) => boolean): Iterable<Uint8Array>;
   remove(): void;
 }
 

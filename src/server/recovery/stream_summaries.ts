@@ -38,7 +38,9 @@ export async function findSummary(
   memory?: Room,
 ): Promise<StreamSummary | undefined> {
   if (messages.summary === undefined) return undefined;
-  const summary = readSummary(messages.summary.read(Math.max(0, memory?.roomAtStart ?? Infinity) / SUMMARY_COPIES));
+  const summary = readSummary(
+    messages.summary.read((bytes) => SUMMARY_COPIES * bytes <= (memory?.roomAtStart ?? Infinity)),
+  );
   if (summary === undefined) return undefined;
   // Without checkpoints, nothing says what consumers have removed since.
   const isOutdated = stream.checkpoints.latest === undefined && stream.config.retention !== "limits" &&

@@ -4,6 +4,7 @@ import { headers, type MsgHdrs } from "@nats-io/transport-node";
 import { generate, type Packet } from "mqtt-packet";
 import { repeat } from "../growth/client.ts";
 import { close, type Site } from "./site.ts";
+import { sleep } from "../growth/usage.ts";
 
 export interface Item {
   readonly name: string;
@@ -26,6 +27,10 @@ async function accepts(site: Site, subject: string, body: object | string, more:
   const payload = typeof body === "string" ? body : JSON.stringify(body);
   const reply = await site.nats.request(subject, payload, { ...TIMEOUT, ...more });
   const { error } = reply.json<{ error?: { description: string } }>();
+  // A busy machine can cost a cluster its leader.
+  if (/temporarily unavailable/.test(error?.description ?? "")) {
+    return sleep(500).then(() => accepts(site, subject, body, more));
+  }
   if (error !== undefined && !/insufficient memory/.test(error.description)) throw new Error(error.description);
   return error === undefined;
 }

@@ -50,14 +50,14 @@ export class SummaryFile implements MessageSummary {
     }
   }
 
-  *read(bytesMax = Infinity): Iterable<Uint8Array> {
+  *read(fits?: (bytes: number) => boolean): Iterable<Uint8Array> {
     const { openFiles, checksum, ports: { files } } = this.#context;
     this.#isThere = files.exists(this.#path);
     if (!this.#isThere) return;
     const handle = openFiles.handle(this.#path);
     const head = new Uint32Array(2);
     try {
-      if (handle.file.size() > bytesMax) return;
+      if (fits?.(handle.file.size()) === false) return;
       for (let at: Offset = VERSION_SIZE; handle.file.readAt(new Uint8Array(head.buffer), at) === HEAD_SIZE;) {
         const [length, sum] = head as unknown as [number, number];
         at += HEAD_SIZE;
