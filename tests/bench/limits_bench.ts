@@ -3,7 +3,7 @@
  * servers are killed and started again, a node catches up from a snapshot, and a removal must make room. A run fails if the
  * kernel kills a process. Needs Linux and root. `STREAMING_SERVER` names another program, such as a binary.
  *
- *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [together] [estimates]
+ *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [together] [lowered] [estimates]
  *
  * Without a word of a kind, all of that kind run. `estimates` compares the budget's figures with the growth of the process,
  * which takes two idle periods per item.
@@ -79,6 +79,26 @@ async function capacityOf(site: Site, items: readonly Item[]): Promise<string> {
   return `${items.length === 1 ? counts.get(first!)!.toLocaleString("en-US") : "refused"} (peak ${site.peak | 0} MB)`;
 }
 
+/** A standalone server fills half as much memory again with keys, and then starts with its own limit. */
+async function afterLowering(site: Site): Promise<string> {
+  const { deployment } = site;
+  const keys = ITEMS.filter(({ name }) => name === "keys");
+  site.deployment = { ...deployment, megabytes: 1.5 * deployment.megabytes };
+  const counts = await prepared(site, keys);
+  await grow(site, counts);
+  await site.kill();
+  Object.assign(site, { deployment, peak: 0, stage: "starting with less memory" });
+  await site.start();
+  const { error } = (await site.nats.request("$JS.API.STREAM.INFO.keys", "", { timeout: 60_000 })).json<
+    { error?: object }
+  >();
+  if (error === undefined) throw new Error("the stream is not offline");
+  for (const item of keys) {
+    if (!await item.free(site) || !await item.add(site, 0)) throw new Error("a purge makes no room");
+  }
+  return `${[...counts.values()]} keys were offline (peak ${site.peak | 0} MB)`;
+}
+
 async function estimateOf(site: Site, [item]: readonly Item[]): Promise<string> {
   const counts = await prepared(site, [item!]);
   const budget = await site.metric("nss_memory_budget_bytes");
@@ -107,9 +127,10 @@ for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
   for (const transport of chosen(["plain", "tls"])) {
     const [nodes, megabytes] = SIZES[size];
     const deployment: Deployment = { nodes, megabytes, isSecure: transport === "tls" };
-    for (const name of chosen([...ITEMS.map(({ name }) => name), ...isEstimating ? [] : ["together"]])) {
+    for (const name of chosen([...ITEMS.map(({ name }) => name), ...isEstimating ? [] : ["together", "lowered"]])) {
+      if (name === "lowered" && nodes > 1) continue;
       const site = new Site(deployment);
-      const run = (isEstimating ? estimateOf : capacityOf)(
+      const run = (isEstimating ? estimateOf : name === "lowered" ? afterLowering : capacityOf)(
         site,
         ITEMS.filter((item) => [item.name, "together"].includes(name)),
       );

@@ -341,8 +341,8 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingMqttQueueFull: ['nss_mqtt_queue_full{client_id="pump"} 1'],
   StreamingMqttMessagesMissed: ["nss_mqtt_overflowed_total 0+1x60"],
   StreamingMqttPublishesRefused: ["nss_mqtt_refused_total 0+1x60"],
-  StreamingMemoryLow: ['nss_problem{code="memory_low"} 1'],
   StreamingDiskAlmostFull: ['nss_problem{code="disk_low"} 1'],
+  StreamingMemoryLow: ['nss_problem{code="memory_low"} 1'],
   StreamingProblem: ['nss_problem{code="limit_near"} 1'],
 };
 

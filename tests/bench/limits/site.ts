@@ -31,7 +31,7 @@ export class Site {
   readonly #sockets: Deno.Conn[] = [];
   readonly #watch = setInterval(() => this.peak = Math.max(this.peak, ...this.memories), 50);
 
-  constructor(readonly deployment: Deployment) {
+  constructor(public deployment: Deployment) {
     this.#ports = freePorts(PORTS * deployment.nodes);
     ({ promise: this.failed, reject: this.#fail } = Promise.withResolvers<never>());
     this.failed.catch(() => {});

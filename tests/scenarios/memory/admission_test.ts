@@ -135,6 +135,7 @@ siteTest("the member with the smallest budget decides, also while it is down", {
   await create(nats, "K", BUCKET);
   const count = await fillKeys(nats, new RegExp(`node "${small!.name}"`));
   assert.ok(count > 120 && count < 145, `${count} keys`);
+  await untilRefused((i) => addConsumer(nats, "K", `c${i}`, { description: "x".repeat(4_000) }), /node/);
 });
 
 siteTest("clients and state leave each other a share", SMALL, async (site) => {

@@ -66,3 +66,16 @@ siteTest("the status page lists sessions, and no retained topic without a sign-i
   assert.deepEqual([rows[0].client_id, rows[0].connected, rows[0].queued], ["absent", false, 1]);
   assert.deepEqual((await site.leader!.page("/streaming/statusz", "list=retained")).rows, [{ account: "$G", msgs: 1 }]);
 });
+
+scenario("a list of more retained messages than a page has each topic once, in order", async (fixture) => {
+  const { server: { url, mqttUrl } } = await serverInProcess(fixture, CONFIG, "store");
+  const address = { host: "127.0.0.1", port: Number(new URL(mqttUrl).port) };
+  const device = new MqttWire(await systemNetwork().dial(address, { timeout: 30_000 }));
+  fixture.finally(() => device.connection.close());
+  device.sendConnect("device", { username: "own", password: "own" });
+  await device.next("connack");
+  const topics = Array.from({ length: 5_002 }, (_, i) => `meter/${i}`);
+  for (const [i, topic] of topics.entries()) await device.publish(topic, "1", i % 500 === 1 ? 1 : 0, { retain: true });
+  const { json } = await adminClientOf(url)("retained", "ls", "--json", "-user", "own", "-pass", "own");
+  assert.deepEqual(json.map(({ topic }: { topic: string }) => topic), topics.sort());
+});
