@@ -23,6 +23,8 @@ export interface Destinations {
   /** The deliver subject, or a pattern of the republished subjects. Empty if there is none. */
   readonly subject: string;
   readonly deadLetter: string;
+  /** Patterns of the subjects that are copied to it. */
+  readonly filters: readonly string[];
 }
 
 type Configuration = { readonly metadata?: Readonly<Record<string, string>> | undefined };
@@ -42,11 +44,13 @@ export function destinationsOf(subject: string, text: string): Destinations | un
     const config = consumer === undefined && restore === undefined ? request : partOf(request, "config");
     if (consumer === undefined) {
       const dest = partOf(config, "republish").text("dest") ?? "";
-      return { streamCreation, subject: dest.replace(COMPUTED, "$1>"), deadLetter: "" };
+      return { streamCreation, subject: dest.replace(COMPUTED, "$1>"), deadLetter: "", filters: [] };
     }
     const deadLetter: unknown = Reflect.get(Object(config.value("metadata")), DEAD_LETTER);
+    const filters = [config.text("filter_subject") ?? "", ...config.texts("filter_subjects") ?? []].filter(Boolean);
     return {
       streamCreation,
+      filters: filters.length === 0 ? [">"] : filters,
       subject: config.text("deliver_subject") ?? "",
       deadLetter: typeof deadLetter === "string" ? deadLetter : "",
     };

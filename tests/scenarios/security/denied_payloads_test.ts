@@ -54,6 +54,7 @@ async function readEverywhere(nc: NatsConnection, kind: Kind, run: (...args: str
   await admin("retained.message", { topic: `${kind}/door` });
   await admin("channel.messages", { channel: `$JS.${kind}`, view: "messages" });
   await run("read", `${kind}.one.channel`, "--all", "--count", "1");
+  await run("pub", `${kind}.one.channel`, PAYLOADS[kind]);
 }
 
 for (const count of [1, 3]) {
@@ -107,4 +108,40 @@ scenario("an MQTT filter that begins with a wildcard gets no reply to another cl
   admin.publish("$JS.API.STREAM.INFO.S", "", { reply: "replies.of.server" });
   await admin.request("$MQTT.publish.end", "", PATIENT);
   assert.deepEqual(await dashboard.take(1), ["end "]);
+});
+
+scenario("a user makes no copy of a denied payload, and gets no backup that looks complete", async (fixture) => {
+  const [node] = startSite(fixture, 1, USERS);
+  const [admin, logger, device] = [await node!.nats("admin"), await node!.nats("logger"), await node!.mqtt("logger")];
+  await api(admin, "STREAM.CREATE.S", { name: "S", subjects: ["secret.*", "public.*"], allow_msg_schedules: true });
+  await admin.request("secret.pin", PAYLOADS.secret, PATIENT);
+  const createConsumer = (filter?: string) => {
+    const config = {
+      ack_policy: "explicit",
+      max_deliver: 1,
+      filter_subject: filter,
+      metadata: { "nss.dead_letter": "dead" },
+    };
+    return api(logger, "CONSUMER.CREATE.S", { stream_name: "S", config });
+  };
+  for (const filter of [undefined, "*.pin", "secret.pin"]) await assert.rejects(createConsumer(filter), /may not read/);
+  await createConsumer("public.*");
+
+  const schedule = {
+    "Nats-Schedule": "@every 1h",
+    "Nats-Schedule-Target": "public.copy",
+    "Nats-Schedule-Source": "secret.pin",
+  };
+  const block = headers();
+  for (const [name, value] of Object.entries(schedule)) block.set(name, value);
+  assert.match((await logger.request("public.s", "", { headers: block, ...PATIENT })).string(), /may not read/);
+  const properties = { userProperties: schedule };
+  await assert.rejects(device.client.publishAsync("public/s", "", { qos: 1, properties }), /Not authorized/);
+
+  const ends = await watch(logger, "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE.S");
+  const chunks = await watch(logger, "_INBOX.backup");
+  await api(logger, "STREAM.SNAPSHOT.S", { deliver_subject: "_INBOX.backup" });
+  await eventually(() => ends[0], "the end of the backup");
+  assert.deepEqual(chunks, []);
+  await fixture.servers[0]!.line(/a reply with "secret.pin" is withheld/);
 });

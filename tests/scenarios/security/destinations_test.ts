@@ -288,6 +288,15 @@ scenario("a reply that crosses a leaf connection is stored on neither side", asy
     );
     await eventually(() => seen[1], "the reply and the delivery");
   }
+  const config = { ack_policy: "explicit", max_deliver: 1, metadata: { "nss.dead_letter": "central.a" } };
+  const request = JSON.stringify({ stream_name: "OWN", config });
+  assert.match(
+    (await edgeAdmin.request("$JS.hub.API.CONSUMER.CREATE.OWN", request, PATIENT)).string(),
+    /may not publish/,
+  );
+  const schedule = headers();
+  schedule.set("Nats-Schedule-Target", "central.a");
+  assert.match((await edgeAdmin.request("own.a", "", { headers: schedule, ...PATIENT })).string(), /may not publish/);
   const counts = [await api(hubAdmin, "STREAM.INFO.CENTRAL"), await api(edgeAdmin, "STREAM.INFO.LOCAL")];
   assert.deepEqual(counts.map((info) => info["state"].messages), [0, 0]);
 });

@@ -5,7 +5,7 @@ import type { Connection } from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import { type Awaitable, isLater, type Millis, type Nanos } from "../../../protocol/units.ts";
-import { infoFrame, PONG, quoted } from "../../wire/frames.ts";
+import { infoFrame, PONG, quoted, readable } from "../../wire/frames.ts";
 import { refusalOfUnparsed } from "../../wire/parse_fault.ts";
 import { Failure } from "../../wire/parser.ts";
 import { clientVerbs } from "../../wire/verbs.ts";
@@ -353,7 +353,9 @@ export abstract class Client extends Session<ClientHost> implements Target {
   /** Queues a message for this client. Returns `false` if the client does not get it. */
   deliver(subscription: NatsSubscription, message: Message): boolean {
     if (this.closed || (!this.request.echo && message.origin === this)) return false;
-    if (this.#permissions !== undefined && !this.#permissions.mayReceive(subscription, message)) return false;
+    if (this.#permissions !== undefined && !this.#permissions.mayReceive(subscription, message)) {
+      return this.#withhold(subscription, message);
+    }
     const { size } = message;
     const { outbox } = this;
     if (this.closeIfSlow(size)) return false;
@@ -366,6 +368,16 @@ export abstract class Client extends Session<ClientHost> implements Target {
     subscription.delivered++;
     if (subscription.max > 0 && subscription.delivered >= subscription.max) this.endSubscription(subscription);
     return true;
+  }
+
+  /** The log explains why a request times out. A subscriber of `…>` is an observer. */
+  #withhold({ subject }: NatsSubscription, { provenance }: Message): false {
+    const [source] = provenance?.sources ?? [];
+    if (source === undefined || subject.endsWith(">")) return false;
+    this.server.violations.error(() =>
+      `${this} - Subscription Violation - a reply with ${readable(quoted(source))} is withheld`
+    );
+    return false;
   }
 
   endSubscription(subscription: NatsSubscription): void {

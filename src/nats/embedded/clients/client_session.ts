@@ -13,7 +13,7 @@ import { type Interested, RecentSubject, type TracedPublish } from "../delivery/
 import { withoutRequestInfo } from "../imports/mod.ts";
 import { Message } from "../messages/message.ts";
 import { mapped } from "../messages/readdressed.ts";
-import { type Admission, checkDestinations } from "../security/mod.ts";
+import { type Admission, checkDestinations, refusalReply } from "../security/mod.ts";
 import {
   JETSTREAM_API,
   NatsSubscription,
@@ -312,12 +312,10 @@ export class ClientSession extends Client {
     return true;
   }
 
-  /** Replies as the API would, because a client does not relate `-ERR` for another subject to its request. */
-  #refuseDestination(request: Message, subject: ByteText): void {
-    this.#violated("Publish", () => byteText`Subject ${quoted(subject)}, named in ${quoted(request.subjectText)}`);
-    const description = `the user may not publish to "${readable(subject)}", where this configuration sends messages`;
-    const error = utf8(JSON.stringify({ error: { code: 403, err_code: 10003, description } }));
-    if (request.awaitsServer) this.#tell(textMessage(request.replyText, error));
+  #refuseDestination(request: Message, refusal: ByteText): void {
+    this.#violated("Publish", () => byteText`Subject ${quoted(request.subjectText)}: ${refusal}`);
+    if (request.awaitsServer) this.#tell(refusalReply(request, refusal));
+    else this.sendError(`Permissions Violation for Publish to ${quoted(request.subjectText)}`);
   }
 
   #refusePublish(error: string, trace: TracedPublish | undefined): false {

@@ -14,7 +14,7 @@ import type { Message } from "../messages/message.ts";
 import { slowDown } from "../output/mod.ts";
 import { type MessageVerbs, PeerInterests, PeerMessage, writePeerMessage, writeProvenance } from "../peers/mod.ts";
 import { mapped } from "../messages/readdressed.ts";
-import type { Admission } from "../security/mod.ts";
+import { type Admission, refusalReply } from "../security/mod.ts";
 import { LEAF_BUFFERS, Session } from "../sessions/mod.ts";
 import { type Interest, NO_MEMORY_TO_SUBSCRIBE, USER_INFO, validSubject } from "../subjects/mod.ts";
 import { textMessage } from "../messages/text_message.ts";
@@ -333,8 +333,9 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.published(message.payloadEnd - message.payloadStart);
     if (!this.mayHear(message)) return this.#violated(message.subjectText);
     const local = mapped(message, account);
-    let sent = this.#rights.admit(local, local !== message, account.domainPrefix);
-    if (typeof sent === "string") return this.#violated(sent);
+    if (!this.#rights.maySend(local, local !== message)) return this.#violated(publishedSubjectOf(local));
+    let sent = this.#rights.checkDestinations(local, account.domainPrefix);
+    if (typeof sent === "string") return this.#refuseDestination(account.name, local, sent);
     if (message.headerSize > 0 && !this.#speaksForOthers(account)) sent = withRequesterOf(account.name, sent);
     if (message.isMeasured) this.server.measures.expect(account, message);
     if (message.headerSize > 0 && hasTraceHeaders(message)) return this.#deliverTraced(account, sent);
@@ -355,6 +356,11 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     const { tracing } = this.server;
     if (tracing.tracer === undefined) this.waitFor(tracing.load(this, deliver));
     else deliver(tracing.tracer);
+  }
+
+  #refuseDestination(account: string, request: Message, refusal: ByteText): void {
+    this.server.violations.error(() => `${this} - Publish Violation - ${readable(refusal)}`);
+    if (request.awaitsServer) this.send(account, refusalReply(request, refusal), []);
   }
 
   #violated(subject: ByteText): void {

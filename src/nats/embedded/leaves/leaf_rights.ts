@@ -20,7 +20,7 @@ export class LeafRights {
   readonly #outgoing: DenyList;
   /** The destinations at which an incoming delivery may have a denied stored subject. */
   readonly #exempt: RegExp;
-  /** For the destinations that the peer names; `undefined` if it may publish anywhere. */
+  /** For the destinations that the peer names; `undefined` if it is not restricted. */
   readonly #permissions: Permissions | undefined;
 
   /** The rights of the user that the peer has logged in as. They restrict the peer, not what this side requests. */
@@ -48,7 +48,7 @@ export class LeafRights {
     this.#incoming = listOf(publish.deny);
     this.#outgoing = listOf(subscribe.deny);
     this.#exempt = exempt;
-    const isRestricted = (publish.allow?.length ?? 0) + (publish.deny?.length ?? 0) > 0;
+    const isRestricted = [publish.allow, publish.deny, subscribe.deny].some((entries = []) => entries.length > 0);
     this.#permissions = isRestricted && clock ? new Permissions({ publish, subscribe }, clock) : undefined;
   }
 
@@ -57,13 +57,13 @@ export class LeafRights {
     return !this.#outgoing.withholdsPayload(message);
   }
 
-  /** Returns the peer's message to pass on, or the subject for which it is refused. `isMapped`: it has been mapped. */
-  admit(message: Message, isMapped: boolean, domainPrefix: ByteText): Message | ByteText {
-    if (!this.#maySend(message, isMapped)) return publishedSubjectOf(message);
+  /** Returns the peer's message to pass on, or why the subjects that it names are refused. */
+  checkDestinations(message: Message, domainPrefix: ByteText): Message | ByteText {
     return this.#permissions === undefined ? message : checkDestinations(this.#permissions, message, domainPrefix);
   }
 
-  #maySend(message: Message, isMapped: boolean): boolean {
+  /** Whether the peer may send the message, which has been mapped if `isMapped`. */
+  maySend(message: Message, isMapped: boolean): boolean {
     if (!message.isRenamed) return !isMapped || !this.#incoming.withholds(message);
     const destination = message.subjectText;
     // A command's handler would act on the stored subject, whereas permissions name the destination.

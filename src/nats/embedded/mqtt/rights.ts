@@ -1,5 +1,5 @@
 /** What a client may publish, subscribe to and receive: the permissions and limits of its user, in terms of topics. */
-import { bytesOf, type ByteText, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
+import { bytesOf, type ByteText, byteTextIn, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import {
   type Content,
   type Delivery,
@@ -17,6 +17,7 @@ import {
 } from "../../../protocol/mqtt/mod.ts";
 import type { Client } from "../clients/mod.ts";
 import type { Name, Names } from "./names.ts";
+import { refusalOfSchedule } from "../security/mod.ts";
 
 /** What a protocol line has besides its subject and reply subject. */
 const LINE_OVERHEAD = 64;
@@ -51,6 +52,11 @@ export function admitMessage(user: User, names: Names, name: Name, content: Cont
   const { qos, retain, lifetime } = content;
   const properties = withoutVouched(content.properties);
   const message = { subject: mapped.subject, payload: content.payload.slice(), properties, qos, retain, lifetime };
+  const headers = permissions === undefined || properties.length === 0 ? undefined : toNats(message).headers;
+  const schedule = permissions && headers && refusalOfSchedule(permissions, byteTextIn(headers));
+  if (schedule !== undefined) {
+    return refusal(Reason.notAuthorized, name, `has a schedule: ${textOf(bytesOf(schedule))}`);
+  }
   // A packet within the announced size must not end the connection, even if its properties grow as headers.
   return fits(message, user.limits.maxPayload) ? message : refusal(
     properties.length + message.payload.length > user.limits.maxPayload

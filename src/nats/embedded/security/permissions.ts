@@ -11,6 +11,7 @@ import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 
+const UNDERSCORE = 95;
 /** The number of cached publish results. */
 const MAX_REMEMBERED = 128;
 /** The limit on open reply subjects. Beyond it, expired ones are evicted first, then the oldest. */
@@ -128,6 +129,9 @@ export class Permissions {
     const deny = this.#subscribeDeny;
     // A literal subscription on a denied subject was refused in the first place.
     if (literal ? deny.withholdsPayload(message, queue) : deny.withholds(message, queue)) return false;
+    // Between servers this publish must pass, because only the streaming server knows whether its channel is a stream.
+    const channel = deny.isEmpty ? undefined : stanChannelOf(message);
+    if (channel !== undefined && deny.denies(channel, queue)) return false;
     const requested = this.#subscribeAllow && requestedSubjectOf(message);
     return requested === undefined || !message.subjectText.startsWith(MQTT_PUBLISH_PREFIX) ||
       this.#subscriptionAllowed(requested, queue);
@@ -147,6 +151,11 @@ export class Permissions {
   /** Whether a denial withholds what was published under this subject, on whichever subject it arrives. */
   denies(subject: ByteText, queue: ByteText | undefined): boolean {
     return this.#subscribeDeny.denies(subject, queue) || this.#ordered?.decisionOn("read", subject) === "deny";
+  }
+
+  /** As {@link denies}, for some subject that matches the pattern. */
+  deniesSome(pattern: ByteText): boolean {
+    return hasWildcard(pattern) ? this.#subscribeDeny.overlaps(pattern) : this.denies(pattern, undefined);
   }
 
   /** Returns the patterns that the deny list withholds from a subscriber. */
@@ -194,6 +203,12 @@ export class Permissions {
     if (queue !== undefined && groups.length > 0) return groups.some((entry) => covers(entry.queue!, queue));
     return covering.length > groups.length;
   }
+}
+
+/** Returns the channel of a STAN publish, which is the subject of a stream that the channel backs. */
+function stanChannelOf(message: Message): ByteText | undefined {
+  if (message.buffer[message.subjectStart] !== UNDERSCORE) return undefined;
+  return /^_STAN\.pub\.[^.]+\.(.+)/s.exec(message.subjectText)?.[1] as ByteText | undefined;
 }
 
 /** An ordered list of rules, of which the first that matches a subject decides. A subject without one is denied. */

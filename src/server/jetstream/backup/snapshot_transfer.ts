@@ -87,7 +87,8 @@ export class SnapshotTransfer {
     try {
       await this.#awaitSubscriber();
       await this.#sendArchive();
-      sendStatus(bus, this.#to, "204");
+      // A client from which chunks are withheld must not take its archive for complete.
+      sendStatus(bus, this.#to, "204", {}, undefined, this.#subjects.reply);
       return {};
     } catch (error) {
       const isExpected = error instanceof TransferAborted || error instanceof StoreFailed;
