@@ -22,6 +22,7 @@ async function type(files: MemoryFiles, args: readonly string[], environment: Re
       files: each,
       log: silentLog,
       natsLog: silentLog,
+      network: {},
     };
     return ports as unknown as System;
   };

@@ -21,6 +21,8 @@ Deno.test("a request is empty, a number or an object", () => {
   const whole = asked({ batch: 3, expires: 2 * SECOND, idle_heartbeat: SECOND, max_bytes: 100, no_wait: true });
   assert.deepEqual(whole, {
     inbox,
+    text: '{"batch":3,"expires":2000000000,"idle_heartbeat":1000000000,"max_bytes":100,"no_wait":true}',
+    at: 1_000,
     left: 3,
     bytesLeft: 100,
     until: 3_000,
