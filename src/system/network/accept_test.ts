@@ -41,6 +41,8 @@ for (const forWebSocket of [false, true]) {
       import { systemNetwork } from "${import.meta.resolve("./network.ts")}";
       const listener = await systemNetwork().listen({ host: "127.0.0.1", port: 0, forWebSocket: ${forWebSocket} });
       const dial = () => Deno.connect({ hostname: "127.0.0.1", port: listener.address.port });
+      // The runtime sets up its signal handling late, and panics without a free descriptor. A server has listeners.
+      Deno.addSignalListener("SIGHUP", () => {});
       const files = [];
       try {
         for (;;) files.push(Deno.openSync("/dev/null"));
