@@ -12,7 +12,8 @@ export const MEMORY_OF = {
   subscription: 2_000,
   /** Beyond its subscription. */
   consumer: 5_500,
-  pendingMessage: 150,
+  /** Twice what it takes in a running server, because a start also holds the store's record of it. */
+  pendingMessage: 300,
   schedule: 70,
   counter: 200,
   /** A token of a subject or a filter is a node in several tries. */

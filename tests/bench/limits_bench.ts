@@ -112,8 +112,11 @@ async function estimateOf(site: Site, [item]: readonly Item[]): Promise<string> 
   await grow(site, counts);
   const after = await settled();
   const [measured, estimated] = [0, 1].map((i) => Math.round((after[i]! - before[i]!) / (after[2] - before[2])));
+  // The budget includes the copy that a start, or the installation of a snapshot, needs.
+  const isIndex = ["keys", "messages", "ids", "schedules"].includes(item!.name);
+  const copies = item!.name === "pending" || (isIndex && site.deployment.nodes > 1) ? 2 : 1;
   const text = `estimated ${estimated} B, measured ${measured} B (peak ${site.peak | 0} MB)`;
-  if (Math.abs(estimated! / measured! - 1) > ESTIMATE_ERROR) throw new Error(text);
+  if (Math.abs(estimated! / copies / measured! - 1) > ESTIMATE_ERROR) throw new Error(text);
   return text;
 }
 
