@@ -142,8 +142,12 @@ siteTest("clients and state leave each other a share", SMALL, async (site) => {
   const nats = await client(site.leader!);
   await create(nats, "K", BUCKET);
   const devices = [];
-  while ((devices[devices.length] = await site.leader!.tryConnect(`d${devices.length}`)).connack.reasonCode === 0);
-  assert.equal(devices.at(-1)!.connack.reasonCode, 0x97);
+  while (devices.length < 2_000) {
+    const device = await site.connect(`d${devices.length}`).catch(() => undefined);
+    if (device === undefined) break;
+    devices.push(device);
+  }
+  await site.leader!.connectInVain("surplus");
   assert.ok(devices.length > 700 && devices.length < 1_100, `${devices.length} connections`);
   await assert.rejects(site.leader!.nats());
   assert.ok(site.leader!.log.count(/insufficient memory for another connection/) > 0);
