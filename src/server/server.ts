@@ -239,9 +239,13 @@ export class StreamingServer {
     this.#housekeeping.clear();
     this.#parts.refusals.close();
     this.reader.close();
-    await this.#storeTime();
-    await this.recorder.policy.close();
-    await this.#deps.store.close();
+    try {
+      await this.#storeTime();
+    } finally {
+      // A store that has failed must release its lock too.
+      await this.recorder.policy.close();
+      await this.#deps.store.close();
+    }
   }
 
   /** Composes the steps that precede the journal's own commit. */

@@ -79,7 +79,10 @@ scenario("an import that fails at any disk write resumes, and ends with the same
   const old = new OldDirectory(fixture, "2.10");
   let failures = 0;
   for (let writes = 3;; writes += 7) {
-    const started = await old.start([], "", { writesBeforeCrash: writes }).catch(() => void failures++);
+    const started = await old.start([], "", { writesBeforeCrash: writes }).catch((error) => {
+      assert.match(error.message, /crashed/);
+      failures++;
+    });
     if (started !== undefined) {
       await started.server.stop().catch(() => {});
       break;
