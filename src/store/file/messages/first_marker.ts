@@ -94,7 +94,14 @@ export class FirstMarker {
   }
 
   #writeDurably(first: Sequence): void {
-    this.#write(first, true);
+    try {
+      this.#write(first, true);
+    } catch (error) {
+      // A purge may use the reserve.
+      const isFull = error instanceof FileFailed && error.code === "full";
+      if (!isFull || !this.#context.reserve.makeFree(SIZE)) throw error;
+      this.#write(first, true);
+    }
     this.#context.directories.keep(this.#directory);
     this.#unwritten = undefined;
   }
