@@ -126,6 +126,12 @@ export function fits(room: Room, { kind, bytes, files = 0 }: Demand): boolean {
     files <= (room.files ?? Infinity) - floor.files;
 }
 
+/** Returns the refusal of a demand that does not fit on the disk of `owner`. */
+export function lackText(owner: string, room: Room | undefined, demand: Demand): string {
+  const lacksFiles = room !== undefined && !fits({ ...room, bytes: Infinity }, demand);
+  return `no space left on the disk of ${owner}${lacksFiles ? ": too few inodes are free" : ""}`;
+}
+
 /** Whether the class may go on while the reserve is in use. */
 export function usesHeadroom({ kind }: Demand): boolean {
   return FLOORS[kind].headroom > 0;
@@ -141,7 +147,7 @@ export function demandOf(operations: readonly Operation[]): Demand | undefined {
   let bytes = definedBytes(operations), files = 0;
   let kind: WriteClass = bytes > READER_BYTES ? "addition" : bytes > 0 ? "reader" : "removal";
   for (const operation of operations) {
-    if (operation.kind === "publish") bytes += packedBytes(operation) + operation.messages.count * MESSAGE_OVERHEAD;
+    if (operation.kind === "publish") bytes += storedBytes(operation);
     // The records are not counted, and the smallest are about as long as their overhead.
     else if (operation.kind === "load messages") bytes += 2 * operation.records.length;
     else if (operation.kind === "create channel") bytes += CHANNEL_BYTES;
@@ -173,6 +179,11 @@ export function definedBytes(operations: readonly Operation[]): number {
   return bytes;
 }
 
-export function packedBytes({ messages: { count, bounds } }: Publish): number {
+/** Returns the space that the messages take in a store. */
+export function storedBytes(publish: Pick<Publish, "messages">): number {
+  return packedBytes(publish) + publish.messages.count * MESSAGE_OVERHEAD;
+}
+
+export function packedBytes({ messages: { count, bounds } }: Pick<Publish, "messages">): number {
   return (bounds[count * MARKS - 1] ?? 0) - (count === 0 ? 0 : bounds[0] ?? 0);
 }

@@ -169,6 +169,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const health = new HealthMonitor({
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
+    hasSpaceFor: (bytes) => journal.hasSpaceFor?.(bytes) ?? true,
     memoryWarnings: () => memoryWarnings(budget, machine.state),
     leaves: deps.leaves,
     processWarnings: deps.processWarnings,

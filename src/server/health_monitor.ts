@@ -33,6 +33,8 @@ export interface HealthDependencies {
   readonly nodeId: string;
   readonly memoryWarnings?: () => readonly string[];
   readonly places: () => readonly Place[];
+  /** Whether the disks of the cluster admit messages of this size now. */
+  readonly hasSpaceFor: (bytes: number) => boolean;
   readonly leaves?: (() => LeafLinks | undefined) | undefined;
   readonly processWarnings?: ((isLeading: boolean) => readonly string[]) | undefined;
 }
@@ -42,6 +44,8 @@ const LOW_SHARE = 0.05;
 const ENOUGH_BYTES = 1024 ** 3;
 /** The refusal of messages that do not fit on one of this server's own disks. */
 const LACK_OF_ROOM = /^no space left on the disk of (?!node )/;
+/** The same for the disk of another node. */
+const LACK_ON_MEMBER = /^no space left on the disk of node /;
 /** How long the warning about missed messages stays. */
 const MISSED_WARNING_DURATION: Millis = 3_600_000;
 /** The same for messages that a leaf connection has dropped. */
@@ -105,7 +109,9 @@ export class HealthMonitor {
     const full = found.find(isFull);
     const refusal = refused.storeFailure(clock.now());
     // The space has been freed since, or the refused batch was larger than the disk.
-    const isPast = LACK_OF_ROOM.test(refusal ?? "") && found.length > 0 && !found.some(isLow);
+    const isPast = LACK_ON_MEMBER.test(refusal ?? "")
+      ? this.#deps.hasSpaceFor(refused.storeBytes)
+      : LACK_OF_ROOM.test(refusal ?? "") && found.length > 0 && !found.some(isLow);
     const reason = (isPast ? undefined : refusal) ?? recorder.policy.problem?.message ?? this.#storeError;
     const cause = reason === "" && full !== undefined ? `no space is left on the disk of ${full.path}` : reason;
     const low = found.filter((place) => place !== full && isLow(place)).map(lowSpaceText);

@@ -10,6 +10,7 @@ import {
   diskBudget,
   fits,
   isLow,
+  lackText,
   recordReserve,
   type Room,
   roomOn,
@@ -130,11 +131,12 @@ export class LowSpace {
     const [room, peers] = [this.#roomLeft(this.#report), this.#peers()];
     const lack = usesHeadroom(asked) ? undefined : this.#lack;
     if (lack === undefined && (room === undefined || fits(room, demand))) {
-      return lackOn(voterWithoutRoom(peers, raft.quorum, demand));
+      const needed = voterWithoutRoom(peers, raft.quorum, demand);
+      return lackOn(peers.find(({ id }) => id === needed), demand);
     }
     const successor = this.#isLow ? betterLeader(peers, raft.quorum, demand) : undefined;
     if (successor !== undefined) handOver(successor);
-    return lack ?? new StoreFailed("full", `no space left on the disk of ${directory.logPath}`);
+    return lack ?? new StoreFailed("full", lackText(directory.logPath, room, demand));
   }
 
   /** The leader has appended messages up to `index`, and has not sent them yet. */
@@ -219,7 +221,10 @@ function certainIn(room: Room | undefined): number {
   return (room?.files ?? Infinity) < AMPLE_FILES ? 0 : room?.bytes ?? Infinity;
 }
 
-function lackOn(nodeId: NodeId | undefined): StoreFailed | undefined {
-  if (nodeId === undefined) return undefined;
-  return new StoreFailed("full", `no space left on the disk of node ${JSON.stringify(nodeId)}, which a quorum needs`);
+function lackOn(member: MemberDisk | undefined, demand: Demand): StoreFailed | undefined {
+  if (member === undefined) return undefined;
+  return new StoreFailed(
+    "full",
+    lackText(`node ${JSON.stringify(member.id)}, which a quorum needs`, member.room, demand),
+  );
 }

@@ -7,6 +7,7 @@ import type { Journal, NotCommitted } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
+import { storedBytes } from "../../protocol/disk_budget.ts";
 import { sameBytes } from "../../protocol/bytes/bytes.ts";
 import { MsgProto, PubAck } from "../../protocol/messages/client_messages.ts";
 import { Text } from "../../protocol/errors.ts";
@@ -112,11 +113,12 @@ export class PublishReplies {
     const reason = isCommitted ? "limit" : "busy";
     const packed = batch.packed();
     const { count, bytes, bounds } = packed;
+    const size = storedBytes({ messages: packed });
     for (let i = 0; i < count; i++) {
       const outcome = outcomeAt(batch.placeOf(i));
       const mark = i * MARKS;
       if (!isRefusal(outcome)) continue;
-      this.refused.record(outcome.byStore === true ? "store" : reason, outcome.text, this.#clock.now());
+      this.refused.record(outcome.byStore === true ? "store" : reason, outcome.text, this.#clock.now(), size);
       if (messageKind(packed, i) !== "stan" || outcome.isUncertain === true) continue;
       const lines = () => refusedPublish(packedMessage(packed, mark), outcome.text, this.#info().publish);
       this.#refusals.refusal(outcome.text, lines);

@@ -23,12 +23,19 @@ export class RefusedPublishes {
   readonly counts: RefusalCounts = { store: 0, limit: 0, too_large: 0, invalid: 0, busy: 0 };
   #storeText = "";
   #storeAt: Millis = -Infinity;
+  #storeBytes = 0;
 
-  record(reason: RefusalReason, text: string, now: Millis): void {
+  /** The space that the last publishes asked for when the store refused them. */
+  get storeBytes(): number {
+    return this.#storeBytes;
+  }
+
+  record(reason: RefusalReason, text: string, now: Millis, bytes = 0): void {
     this.counts[reason]++;
     if (reason !== "store") return;
     this.#storeText = text;
     this.#storeAt = now;
+    this.#storeBytes = bytes;
   }
 
   /** Returns the store's recent error, if any. */

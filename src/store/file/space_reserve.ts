@@ -12,6 +12,7 @@ import {
   diskBudget,
   fits,
   isLow,
+  lackText,
   recordReserve,
   RESERVED_FILES,
   type Room,
@@ -171,7 +172,8 @@ export class FileReserve implements SpaceReserve {
     if (isRecent && !this.#isSpent && (left === undefined || (!isLow(left) && fits(left, demand)))) return undefined;
     const [lack, room] = [this.restore(), this.room()];
     if (lack !== undefined && !usesHeadroom(demand)) return lack;
-    return room === undefined || fits(room, demand) ? undefined : this.#lack();
+    if (room === undefined || fits(room, demand)) return undefined;
+    return new StoreFailed("full", lackText(this.#context.options.directory, room, demand));
   }
 
   take({ bytes, files = 0 }: Demand): void {

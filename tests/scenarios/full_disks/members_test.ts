@@ -187,3 +187,17 @@ diskTest("a small leader that hands over in a burst keeps its reserve", [4 * DIS
   assert.ok(!small.leads && await user.count("S") > 1.2 * DISK / MAX_PAYLOAD);
   assert.ok(small.files.tree("/data/streaming/.reserve")[0]!.size > 2 * MAX_PAYLOAD);
 });
+
+diskTest("the leader is healthy as soon as a purge has made room on a quorum", [8 * DISK, DISK, DISK], async (user) => {
+  const { site } = user;
+  const large = site.nodes[0]!;
+  const health = async () => (await large.server!.page("/healthz", new URLSearchParams()))!.body;
+  await user.createStream("S");
+  if (!large.leads) await user.api("STREAM.LEADER.STEPDOWN.S", { placement: { preferred: "a" } });
+  await user.soon("the transfer", () => large.leads);
+  await user.fill(() => user.publish("S.a"));
+  assert.match(await health(), /Publishes are refused: no space left on the disk of node/i);
+  await user.api("STREAM.PURGE.S");
+  await user.soon("a publish", () => user.publish("S.a"));
+  assert.doesNotMatch(await health(), /refused/);
+});

@@ -17,9 +17,20 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
     await user.fillStream("S");
     site.nodes.forEach(takeInodes);
     await site.sleep(1_000);
-    assert.equal(await create(user, "T"), false);
+    const { error } = await user.request("$JS.API.STREAM.CREATE.T", JSON.stringify({ name: "T" }));
+    assert.match(error.description, /no space left .*: too few inodes are free/);
     await user.api("STREAM.PURGE.S", { filter: "S.many" });
     await user.expectResumed("S");
+  });
+
+  diskTest(`without inodes, a whole purge is recorded at the first attempt, ${where}`, sizes, async (user) => {
+    const { site } = user;
+    await user.createStream("S");
+    await user.fillStream("S");
+    site.nodes.forEach(takeInodes);
+    await user.api("STREAM.PURGE.S");
+    await user.expectResumed("S");
+    for (const { log } of site.nodes) assert.equal(log.count(/Cannot record/), 0);
   });
 
   diskTest(`a burst of new streams leaves the inodes for their deletion, ${where}`, sizes, async (user) => {
