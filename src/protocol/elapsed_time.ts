@@ -48,7 +48,7 @@ export interface TimeMark {
 /** A smaller change of the wall clock is an adjustment, which the elapsed time follows. */
 export const STEP_MIN: Nanos = 1_000_000_000n;
 
-/** A standalone server has a metadata record for each mark, whose key is this and the first sequence. */
+/** A standalone server has metadata records for the marks, whose key is this and the first sequence. */
 export const MARK_KEY_PREFIX = "time/";
 
 /** A cutoff that every timestamp meets. */

@@ -86,12 +86,13 @@ export class ClusterTime implements ClusterClock {
     const wall = this.wall();
     const [record, elapsed] = [this.#resumed, this.#elapsed];
     const offset = record === undefined ? wall - elapsed : this.#offset;
-    const highest = this.#isSet ? max(offset, record?.highest ?? offset) : record?.highest;
+    const past = record ?? this.#pastOfStore(wall);
+    const highest = this.#isSet ? max(offset, past?.highest ?? offset) : past?.highest;
     // An unset clock is replaced by one that can look right.
     const isBehind = highest !== undefined && (!this.#isSet || offset < highest - STEP_MIN);
     const reading = {
       ...{ elapsed, offset, highest, author: this.#deps.author, steps: this.#stepsInForce.closed() },
-      behindSince: isBehind ? record?.behindSince : undefined,
+      behindSince: isBehind ? past?.behindSince : undefined,
       delays: record?.delays ?? [],
     };
     return { ...reading, since: sinceOf(this.#record, reading) };
@@ -132,6 +133,12 @@ export class ClusterTime implements ClusterClock {
     this.#read();
     const { since = 0n, delays = [] } = this.#resumed ?? {};
     return new Ages(timeMarks, { since, delays, steps: this.#stepsInForce }, this.#elapsed);
+  }
+
+  /** Before the first record, only the newest timestamp can show that the clock is behind an earlier one. */
+  #pastOfStore(wall: Nanos): Pick<TimeRecord, "highest" | "behindSince"> | undefined {
+    const [{ newest }, elapsed] = [this.#deps, this.#elapsed];
+    return this.#isSet && newest - wall > STEP_MIN ? { highest: newest - elapsed, behindSince: elapsed } : undefined;
   }
 
   /** A node misses the steps during which it is down, so the longest list holds. */

@@ -149,7 +149,11 @@ export class Expiry {
   #isSearchDue(channel: Channel): boolean {
     // A stream with TTLs has its `max_age` applied elsewhere.
     const maxAge = channel.stream === undefined ? channel.limits.maxAge : BigInt(channel.stream.config.max_age);
-    if (maxAge === 0n || this.#machine.state.time === undefined) return false;
+    const { time } = this.#machine.state;
+    if (time === undefined) return false;
+    // TTLs, message ids and MQTT state from before a start with a clock that is behind need one mark too.
+    const isUnmarked = channel.stream !== undefined && channel.timeMarks.length === 0 && time.since > 0n;
+    if (maxAge === 0n && (!isUnmarked || this.#searches.has(channel))) return false;
     const now = this.#clock.now();
     if (now < (this.#searches.get(channel) ?? now)) return false;
     this.#searches.set(channel, now + millisFromNanos(AHEAD_MAX + maxAge / SEARCH_PARTS));
@@ -160,11 +164,16 @@ export class Expiry {
   async #closeIfAhead(channel: Channel, messages: MessageLog): Promise<void> {
     const ages = this.#clock.agesIn(channel);
     const [from, { last }] = [ages.marks.at(-1)?.first ?? 0, messages];
-    // A negative age is in the future. A mark that has ended needs no other.
-    const latest = ages.cutoff(from, -AHEAD_MAX);
+    // A negative age is in the future. A mark that has ended needs no other. Without any mark, each step of the clock
+    // would begin the lifetimes again.
+    const latest = ages.marks.length === 0 ? ages.now + AHEAD_MAX : ages.cutoff(from, -AHEAD_MAX);
     if (latest === ANY_TIME || await searchFrom(messages, from, latest) > last) return;
     const { offset, elapsed: at } = this.#clock.reading;
+    // If the commit fails, the next scan searches again.
+    const next = this.#searches.get(channel) ?? 0;
+    this.#searches.delete(channel);
     await this.#journal.commit([{ kind: "mark time", channel: channel.name, offset, at, closes: true }]);
+    this.#searches.set(channel, next);
   }
 }
 

@@ -50,14 +50,19 @@ export function markTime(context: Context, { channel: name, offset, at, closes }
   // A restored stream also has the ids of messages that precede its first one.
   const first = channel.lastTimestamp === 0n && !holdsAny(channel, 0, Infinity) ? 0 : channel.last + 1;
   const before = channel.timeMarks;
-  const kept = before.filter((mark, i) => mark.first < first && isNeeded(channel, mark, before[i + 1], at));
+  const stored = timeMarkRecords(channel);
+  const kept = before.filter((mark, i) =>
+    // The first mark limits the ages of the messages before it, even if it has none itself.
+    (i === 0 && mark.first <= first && holdsAny(channel, 0, mark.first)) ||
+    (mark.first < first && isNeeded(channel, mark, before[i + 1], at))
+  );
   const marks = channel.timeMarks = limited([...kept, { first, offset, at }]);
-  assert(marks.every((mark, i) => mark.first > (marks[i - 1]?.first ?? -1)), "marks ascend");
-  const [known, firsts] = [new Set(before), new Set(marks.map(({ first }) => first))];
-  const record = (first: Sequence, text: string | undefined) =>
-    context.emit({ kind: "metadata", channel: name, key: MARK_KEY_PREFIX + first, text });
-  for (const mark of marks) if (!known.has(mark)) record(mark.first, encodeTimeMarks([mark]));
-  for (const { first } of before) if (!firsts.has(first)) record(first, undefined);
+  assert(marks.every((mark, i) => mark.first >= (marks[i - 1]?.first ?? 0) + (i > 1 ? 1 : 0)), "marks ascend");
+  const records = timeMarkRecords(channel);
+  const record = (key: string, text: string | undefined) =>
+    context.emit({ kind: "metadata", channel: name, key, text });
+  for (const [key, text] of records) if (stored.get(key) !== text) record(key, text);
+  for (const key of stored.keys()) if (!records.has(key)) record(key, undefined);
   return { kind: "done" };
 }
 
@@ -88,9 +93,10 @@ function limited(marks: TimeMark[]): TimeMark[] {
   return marks.toSpliced(best, 2, late.offset < early.offset ? { ...early, offset: late.offset } : early);
 }
 
-/** Returns a channel's marks as a standalone server's metadata records. */
+/** Returns a channel's marks as a standalone server's metadata records. The first two marks can share one. */
 export function timeMarkRecords({ timeMarks }: Channel): Map<string, string> {
-  return new Map(timeMarks.map((mark) => [MARK_KEY_PREFIX + mark.first, encodeTimeMarks([mark])]));
+  const groups = Map.groupBy(timeMarks, ({ first }) => MARK_KEY_PREFIX + first);
+  return new Map([...groups].map(([key, marks]) => [key, encodeTimeMarks(marks)]));
 }
 
 export function recoverTimeMarks(channel: Channel, metadata: ReadonlyMap<string, string>): void {

@@ -5,6 +5,7 @@ import { backup } from "../../../src/commands/operator/backup/backup.ts";
 import { restore } from "../../../src/commands/operator/backup/restore.ts";
 import { silentLog } from "../../../src/ports/log.ts";
 import { nanosFromMillis } from "../../../src/protocol/units.ts";
+import { ClusterTime } from "../../../src/server/replica/cluster_time.ts";
 import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { SocketProcess } from "../../support/virtual/socket_net.ts";
@@ -488,4 +489,41 @@ siteTest("a start with a clock that is behind prolongs no ack wait", {}, async (
   assert.equal(await pull(), "x");
   await reboot(site, -60 * DAY);
   assert.equal(await pull(), "x");
+});
+
+/** Begins every lifetime without a record of the elapsed time, as release 1.6.0 does, and stops all nodes. */
+async function beginUnrecorded(site: MqttSite, error: number): Promise<void> {
+  const original = Object.getOwnPropertyDescriptor(ClusterTime.prototype, "mayRecord")!;
+  Object.defineProperty(ClusterTime.prototype, "mayRecord", { get: () => false });
+  try {
+    for (const node of site.nodes) node.kill(), node.files = new MemoryFiles();
+    await reboot(site, error);
+    await begin(site);
+    await Promise.all(site.nodes.map((node) => node.stop()));
+  } finally {
+    Object.defineProperty(ClusterTime.prototype, "mayRecord", original);
+  }
+}
+
+for (const nodes of [1, 3] as const) {
+  for (const course of ["was ahead", "is behind and corrected", "is behind until a restart"]) {
+    siteTest(`lifetimes survive an upgrade of ${nodes} node(s) whose clock ${course}`, { nodes }, async (site) => {
+      await beginUnrecorded(site, course === "was ahead" ? DAY : 0);
+      await reboot(site, course === "was ahead" ? 0 : -DAY);
+      await site.sleep(4_000);
+      if (course.endsWith("restart")) await reboot(site, 0);
+      else for (const node of site.nodes) setClock(node, 0);
+      await site.sleep(15_000);
+      await checkLifetimes(site);
+    });
+  }
+}
+
+siteTest("short runs after an upgrade add up, although each begins at the same date", {}, async (site) => {
+  await beginUnrecorded(site, 0);
+  for (let run = 0; run < 5; run++) {
+    await reboot(site, -60 * DAY - Math.round(site.clock.now()));
+    await site.sleep(12_000);
+  }
+  assert.deepEqual(await lasting(site, "late"), []);
 });

@@ -1,13 +1,20 @@
 /** Finds the messages whose TTL has ended. A stream's index has each deadline on the clock that stamped the message. */
-import type { MessageLog } from "../../../ports/store.ts";
+import { type MessageLog, searchFrom } from "../../../ports/store.ts";
 import type { ClockSteps } from "../../../protocol/clock_steps.ts";
 import type { Ages, TimeMark } from "../../../protocol/elapsed_time.ts";
+import { readPublishConditions } from "../../../protocol/jetstream/core.ts";
 import { millisFromNanos, type Sequence } from "../../../protocol/units.ts";
-import type { MessageExpiries } from "../../../streaming/mod.ts";
+import { goneAt, MessageExpiries, NEVER } from "../../../streaming/mod.ts";
 
 type Offset = Pick<TimeMark, "first" | "offset">;
 
 const offsetsOfSteps = new WeakMap<MessageLog, { readonly steps: string; readonly offsets: readonly Offset[] }>();
+
+/** One call reads at most this many messages. */
+const READS_AT_ONCE = 1_000;
+
+/** The TTLs of the unmarked messages whose timestamps are ahead, as far as they were read: up to before `next`. */
+const ttlsAhead = new WeakMap<MessageExpiries, { readonly ttls: MessageExpiries; next: Sequence }>();
 
 /** Returns up to `most` sequences in ascending order. Rejects with StoreFailed. */
 export async function endedTtls(
@@ -29,6 +36,36 @@ export async function endedTtls(
     }
   }
   return due;
+}
+
+/**
+ * Returns up to `most` messages before the first mark whose TTL has ended although their timestamps are ahead. Their
+ * deadlines are on an unknown clock, so the TTL counts from their latest possible birth. Rejects with StoreFailed.
+ */
+export async function endedTtlsAhead(
+  deadlines: MessageExpiries,
+  messages: MessageLog,
+  { marks: [mark], now }: Ages,
+  most: number,
+  headersOf: (sequence: Sequence) => Promise<Uint8Array | undefined>,
+): Promise<Sequence[]> {
+  if (deadlines.next === Infinity || mark === undefined) return [];
+  const known = ttlsAhead.get(deadlines) ??
+    { ttls: new MessageExpiries(), next: await searchFrom(messages, messages.first, mark.at + 1n) };
+  ttlsAhead.set(deadlines, known);
+  if (known.next < mark.first) {
+    const unread = deadlines.due(NEVER / 2, READS_AT_ONCE, known.next, mark.first);
+    for (const sequence of unread) {
+      const headers = await headersOf(sequence);
+      const ttl = headers && goneAt(readPublishConditions(headers, 0, headers.length)?.ttl, 0);
+      known.next = sequence + 1;
+      if (ttl !== undefined) known.ttls.add(sequence, ttl, deadlines);
+    }
+    if (unread.length < READS_AT_ONCE) known.next = Infinity;
+  }
+  const due = known.ttls.due(millisFromNanos(now - mark.at), most);
+  for (const sequence of due) if (!deadlines.has(sequence)) known.ttls.delete(sequence);
+  return due.filter((sequence) => deadlines.has(sequence));
 }
 
 /** Locates the steps among the messages. Nodes have listed a step seconds apart, so its middle divides them. */

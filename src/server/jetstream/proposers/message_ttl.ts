@@ -14,7 +14,7 @@ import { commit } from "../../publish/mod.ts";
 import { firstYounger, type Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
 import type { StreamDependencies } from "../api/streams.ts";
-import { endedTtls } from "./ended_ttls.ts";
+import { endedTtls, endedTtlsAhead } from "./ended_ttls.ts";
 import { isLoading } from "../../../protocol/operations/load_operations.ts";
 import { appliesTo, Feature, isBehind } from "../../../protocol/features.ts";
 
@@ -101,7 +101,10 @@ export class MessageExpirer {
     const messages = this.#deps.recorder.channels.get(name)?.messages;
     if (index?.isComplete !== true || messages === undefined) return [];
     const { clock } = this.#deps;
-    const due = await endedTtls(index.ending, messages, clock.agesIn(channel), AT_ONCE);
+    const headersOf = async (sequence: Sequence) => (await readStored(this.#deps, channel, sequence))?.headers;
+    const ahead = await endedTtlsAhead(index.ending, messages, clock.agesIn(channel), AT_ONCE, headersOf);
+    const others = await endedTtls(index.ending, messages, clock.agesIn(channel), AT_ONCE - ahead.length);
+    const due = ahead.length === 0 ? others : [...new Set([...ahead, ...others])].sort((a, b) => a - b);
     if (config.allow_msg_ttl !== true || config.max_age === 0) return due;
     const first = await firstYounger(messages, clock.agesIn(channel), BigInt(config.max_age));
     if (index.first === 0 || index.first >= first) return due;
