@@ -1,7 +1,7 @@
 /** Changes a session's subscriptions in memory and in the stream. */
 import type { AccountParts } from "./account_parts.ts";
 import { encodeRecord, Kind, type SubscriptionRecord } from "./records.ts";
-import { type Session, type Subscription } from "./session.ts";
+import type { Session, Subscription } from "./session.ts";
 import { natsPatternsOf } from "../../protocol/mqtt/mod.ts";
 import { matches } from "../../protocol/subjects/subjects.ts";
 

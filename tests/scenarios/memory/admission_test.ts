@@ -1,7 +1,7 @@
 /** Near the memory limit, whatever adds state is refused, and everything else goes on. */
 import assert from "node:assert/strict";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
+import { type MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import {
   addConsumer,
   BUCKET,
@@ -141,7 +141,7 @@ siteTest("the member with the smallest budget decides, also while it is down", {
 siteTest("clients and state leave each other a share", SMALL, async (site) => {
   const nats = await client(site.leader!);
   await create(nats, "K", BUCKET);
-  const devices = [];
+  const devices: MqttWire[] = [];
   while (devices.length < 2_000) {
     const device = await site.connect(`d${devices.length}`).catch(() => undefined);
     if (device === undefined) break;

@@ -6,7 +6,13 @@ const encode = (text: string) => new TextEncoder().encode(text);
 
 function sent(headers: string, lines: string, data: string): string[] {
   const parts: string[] = [];
-  const publishAs = (_to: unknown, _subject: unknown, _reply: unknown, payload: Uint8Array, ...at: number[]) => {
+  const publishAs = (
+    _to: unknown,
+    _subject: unknown,
+    _reply: unknown,
+    payload: Uint8Array,
+    ...at: [start: number, data: number, end: number]
+  ) => {
     for (const i of [0, 1]) parts.push(new TextDecoder().decode(payload.subarray(at[i], at[i + 1])));
     return true;
   };
