@@ -145,7 +145,9 @@ siteTest(
     await site.leader!.restart();
     const resumed = await site.connect("a", PERSISTENT);
     assert.equal(await site.leader!.metric("nss_mqtt_subscriptions"), count);
-    assert.equal(await resumed.publish(filter(count).replace("#", "x"), "1"), 0);
+    // The stored filters exceed the smaller server's whole budget, so it queues nothing more.
+    assert.equal(await resumed.publish(filter(count).replace("#", "x"), "1"), 0x97);
+    await resumed.publish(filter(count).replace("#", "x"), "0", 0);
     assert.equal((await resumed.drain()).length, 1);
   },
 );
