@@ -5,7 +5,7 @@
 import { type Provenance, PUBLISH, REPLY } from "../provenance.ts";
 import { JsonFields, parseRequest, WrongField } from "./json_fields.ts";
 
-/** Whoever sets this header only restricts the request, so it is never removed. */
+/** A client that sets this header only restricts its request, so it is never removed. */
 export const CLIENTS_ONLY_HEADER = "Nss-Clients-Only";
 /** Tools that compare configurations ignore the keys below `_nats.`. */
 const CLIENTS_ONLY = "_nats.nss.clients_only";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { TestCluster, type TestNode } from "../../../tests/support/raft/raft_cluster.ts";
+import { FileFailed } from "../../ports/files.ts";
 
 const allowed = { allowAddRemoveNode: true };
 
@@ -209,4 +210,23 @@ Deno.test("a name that cannot be a node's is refused, and so is removing the las
   assert.equal(await ask(cluster, "remove", leader.name), `-ERR removing node "${leader.name}": last voter`);
   assert.ok(leader.lines.includes(`ERR Error removing node "${leader.name}": last voter`));
   assert.ok(leader.lines.includes(`INF Removed node "${one!.name}"`));
+});
+
+Deno.test("a node that has no space to record its removal exits as removed, also after a restart", async () => {
+  const cluster = new TestCluster(43);
+  cluster.trio(allowed);
+  const leader = await cluster.untilLeader();
+  const follower = cluster.alive.find((node) => node !== leader)!;
+  const rename = follower.files.rename.bind(follower.files);
+  follower.files.rename = (from, to) => {
+    if (to.endsWith("/member")) throw new FileFailed("full", to, "no space left");
+    rename(from, to);
+  };
+  assert.equal(await ask(cluster, "remove", follower.name), "+OK");
+  await cluster.clock.advance(1000);
+  assert.deepEqual([follower.fatal, follower.exitCode], ["this node was removed from the cluster", 0]);
+  const again = cluster.restart(follower, allowed);
+  await cluster.clock.advance(12_000);
+  assert.equal(again.fatal, "this node was removed from the cluster");
+  assert.ok(!members(leader).includes(follower.name));
 });

@@ -8,6 +8,7 @@ import type { Millis } from "../../protocol/units.ts";
 import { type Membership, type MembershipAt, type Notice, votersOf } from "../core/mod.ts";
 import type { RaftDirectory } from "../disk/mod.ts";
 import { type Presence, younger } from "../members/mod.ts";
+import { isShortage } from "../../ports/files.ts";
 
 export interface NoticesDependencies {
   readonly log: Log;
@@ -100,9 +101,15 @@ export class Notices {
 
   /** Handles this node's removal once. After a restart, the node waits to be added again. */
   #removed(index: number): void {
-    const { directory, clock, die } = this.#deps;
+    const { directory, clock, die, log } = this.#deps;
     if (directory.member.removedAt > 0) return;
-    directory.updateMember({ removedAt: index });
+    try {
+      directory.updateMember({ removedAt: index });
+    } catch (error) {
+      // A full disk is a reason to remove a node. The cluster tells it again after a restart.
+      if (!isShortage(error)) throw error;
+      log.warn(`Cannot record that this node was removed: ${error.message}`);
+    }
     clock.wakeAt(clock.now() + REMOVAL_GRACE, () => die("this node was removed from the cluster", 0));
   }
 
