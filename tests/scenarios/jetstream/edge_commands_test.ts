@@ -8,21 +8,20 @@ import { freePort } from "../../support/ports.ts";
 import { scenario } from "../../support/scenario.ts";
 
 const page = Deno.readTextFileSync(new URL("../../../docs/mqtt.md", import.meta.url));
-const [hubStream, permissions, edgeStream] = page.slice(page.indexOf("### Commands for absent")).split("```")
+const [hubSettings, edgeSettings] = page.slice(page.indexOf("### Commands for absent")).split("```")
   .filter((_, i) => i % 2 === 1);
 
 scenario("a forgotten session stops no command, and a replaced edge host repeats none", async (fixture) => {
   const port = freePort();
   const start = (name: string, text: string) => {
-    Deno.writeTextFileSync(`${fixture.folder}/${name}.conf`, text);
-    return fixture.server(["-c", `${name}.conf`, "-sd", name]);
+    Deno.writeTextFileSync(`${fixture.folder}/${name}.conf`, text.replace("store_dir: data", `store_dir: ${name}`));
+    return fixture.server(["-c", `${name}.conf`]);
   };
   const hub = await start(
     "hub",
-    `jetstream { domain: hub, streams { ${hubStream} } }, leafnodes { listen: 127.0.0.1:${port} }, streaming { id: hub }
-    authorization { users: [{ user: admin, password: p }, { user: shop, password: p, permissions: { ${permissions} } }] }`,
+    `${hubSettings}\nleafnodes { listen: 127.0.0.1:${port} }, streaming { id: hub }`,
   );
-  const nc = await connect({ servers: hub.url, user: "admin", pass: "p" });
+  const nc = await connect({ servers: hub.url, user: "admin", pass: "the hub admin's secret" });
   fixture.closeAtEnd(nc);
   const send = (device: string, text: string) =>
     eventually(() => nc.request(`shop.commands.${device}.set`, text, PATIENT).catch(() => undefined), "the stream");
@@ -34,8 +33,8 @@ scenario("a forgotten session stops no command, and a replaced edge host repeats
   const startEdge = async (name: string) => {
     const { server } = await start(
       name,
-      `jetstream { domain: shop, streams { ${edgeStream} } }, mqtt { port: -1, max_queued_messages: 2 }
-      leafnodes { remotes: [{ url: "nats-leaf://shop:p@127.0.0.1:${port}" }] }`,
+      `${edgeSettings}\nmqtt { port: -1, max_queued_messages: 2 }
+      leafnodes { remotes: [{ url: "nats-leaf://shop:leaf-secret@127.0.0.1:${port}" }] }`,
     );
     const subscribed = async (clientId: string, filter: string) => {
       const device = await connectDevice(fixture, await mqttUrlOf(server), {
