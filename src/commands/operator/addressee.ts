@@ -21,6 +21,6 @@ export function addresseeOf(clusterId: string, replies: readonly ReplyHead[]): s
   );
   throw new CommandFailed(
     `several clusters have the id ${JSON.stringify(clusterId)}; the servers ${names.sort().join(" and ")} replied. ` +
-      'Connect to a node of one cluster with -s, or give each cluster its own "cluster_id"',
+      "Connect to a node of one cluster with -s",
   );
 }

@@ -165,6 +165,8 @@ export const NATS_SHAPES: Record<string, Shape> = {
     for (let i = 0; i < 20; i++) {
       (await loggedIn(await webSocket(target))).push(frameHead(0x82, bytes.length + 1), bytes);
       (await loggedIn(await webSocket(target, DEFLATE))).push(frameHead(0x42, block.length), block);
+      // A message is inflated only when it is complete, so only its compressed bytes take memory.
+      (await loggedIn(await webSocket(target, DEFLATE))).push(frameHead(0xc2, bytes.length + 1), bytes);
     }
     await assertOthersPublish(target);
   },
