@@ -1,5 +1,5 @@
 /** The file store: a root directory with one subdirectory per channel. */
-import { FileFailed, type FileLock } from "../../ports/files.ts";
+import { FileFailed, type FileLock, isShortage } from "../../ports/files.ts";
 import {
   type ChannelLimits,
   type ChannelStore,
@@ -229,8 +229,13 @@ class FileStore implements Store {
     this.#guard(() => {
       const { ports: { files }, options: { sync }, openFiles } = this.#context;
       if (!files.exists(this.#clients.handle.path)) openFiles.create(this.#clients.handle.path, sync);
-      if (mayWait) this.#record.write(info);
-      else this.#essential(() => this.#record.write(info));
+      try {
+        if (mayWait) this.#record.write(info);
+        else this.#essential(() => this.#record.write(info));
+      } catch (error) {
+        // A running server rewrites the record, so a shortage of descriptors must be recoverable like a full disk.
+        throw isShortage(error) ? diskFailure(error) : error;
+      }
     });
     this.#mark();
   }
