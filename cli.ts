@@ -12,6 +12,7 @@ import type { Options } from "./src/config/mod.ts";
 import {
   applyRuntimeEnvironment,
   confirm,
+  emptyRuntimeAuthorities,
   endWithWrapper,
   environment,
   exit,
@@ -49,6 +50,7 @@ async function main(): Promise<number> {
     systemWith,
     startOwnProgram,
   };
+  emptyRuntimeAuthorities();
   const command = runCommand(processArguments, commandIo);
   if (command !== undefined) return await command;
   applyRuntimeEnvironment();

@@ -80,11 +80,11 @@ async function connect(
 async function tlsFiles({ tls }: DatabaseSource, files: Files, network: Network): Promise<TlsFiles | undefined> {
   if (tls === undefined) return undefined;
   const read = (path: string | undefined) => path === undefined ? undefined : readTextFile(files, path, "database TLS");
-  const trusted = tls.verify === "nothing" ? undefined : network.authorities?.();
   const texts = given({ authorities: read(tls.authorities), certificate: read(tls.certificate), key: read(tls.key) });
   const refusal = network.refusalOfPem?.(texts);
   if (refusal !== undefined) throw new StartFailed(`database TLS: ${refusal}`);
-  const { authorities: ca = trusted, certificate: cert, key } = texts;
+  // An older runtime verifies the server in every mode.
+  const { authorities: ca = network.authorities?.(), certificate: cert, key } = texts;
   const check = tls.verify === "nothing" ? undefined : await network.serverCheck?.(ca, tls.verify === "host");
   return {
     // The check replaces the runtime's. With a list of its own, even an empty one, the runtime resumes no session.

@@ -14,7 +14,7 @@ import {
 import type { Millis } from "../../protocol/units.ts";
 import { machineAuthorities } from "../tls/authorities.ts";
 import { listenEverywhere } from "./any_address.ts";
-import { certificatesIn, nativeAuthorities, refusalOfPem } from "../tls/certificates.ts";
+import { certificatesIn, refusalOfPem } from "../tls/certificates.ts";
 import { selfSignedIdentity } from "../tls/self_signed.ts";
 import { isFailureOfOnePeer, networkFailure, withTimeLimit } from "./network_failures.ts";
 import { isCurrentRuntime, needsCurrentRuntime } from "../runtime_version.ts";
@@ -22,6 +22,7 @@ import { addressOf, TcpConnection } from "./tcp_connection.ts";
 import { dialTcp } from "./tcp_dial.ts";
 import { DescriptorReserve } from "./descriptor_reserve.ts";
 import { openFiles } from "../process.ts";
+import type { DownloadTls } from "./download.ts";
 
 /** The sockets that a running server uses. Every connection can be upgraded to TLS. */
 export function systemNetwork(): Network {
@@ -76,20 +77,9 @@ async function webSocketClient(connection: Connection, options: WebSocketClientO
 async function download(
   url: string,
   timeout: Millis,
-  { authorities, certificate: cert, key }: Pick<TlsOptions, "authorities" | "certificate" | "key"> = {},
+  tls: DownloadTls = {},
 ): Promise<{ status: number; text: string }> {
-  const client = Deno.createHttpClient({
-    ...(authorities === undefined ? {} : { caCerts: nativeAuthorities(authorities, URL.parse(url)?.hostname ?? "") }),
-    ...(cert === undefined || key === undefined ? {} : { cert, key }),
-  });
-  try {
-    const response = await fetch(url, { signal: AbortSignal.timeout(timeout), client });
-    return { status: response.status, text: await response.text() };
-  } catch (cause) {
-    throw networkFailure(`cannot get ${url}`, cause);
-  } finally {
-    client.close();
-  }
+  return await (await import("./download.ts")).download({ dial, secureClient }, url, timeout, tls);
 }
 
 /** Returns all addresses of this machine, including loopback; none if a service manager forbids the query. */

@@ -1,8 +1,9 @@
 /**
  * The system's certificate authorities, including a company's own. The runtime has its own list, and uses the system's
- * only if an environment variable is set before it starts.
+ * only if an environment variable is set before its first TLS connection.
  */
 import { nodeFs } from "../node_modules.ts";
+import { isCurrentRuntime } from "../runtime_version.ts";
 
 /** The locations on Linux distributions, in the order in which Go searches them. */
 const FILES = [
@@ -13,6 +14,17 @@ const FILES = [
   "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
   "/etc/ssl/cert.pem",
 ];
+
+const STORES = "DENO_TLS_CA_STORE";
+const NO_STORES = ",";
+
+/**
+ * An older runtime verifies servers itself, and adds its own list to every CA file. This empties that list for the whole
+ * process. A connection without a CA file gets {@link machineAuthorities}.
+ */
+export function emptyRuntimeAuthorities(): void {
+  if (!isCurrentRuntime && Deno.build.os === "linux") Deno.env.set(STORES, NO_STORES);
+}
 
 /** Returns PEM, or `undefined` to use the runtime's list, as on macOS and Windows, whose stores are not files. */
 export function machineAuthorities(): string | undefined {
@@ -25,5 +37,7 @@ export function machineAuthorities(): string | undefined {
       // The file belongs to another distribution.
     }
   }
-  return undefined;
+  return Deno.env.get(STORES) === NO_STORES
+    ? process.getBuiltinModule("node:tls").rootCertificates.join("\n")
+    : undefined;
 }

@@ -1,10 +1,8 @@
 /** One attempt to reach a hub, up to the point where CONNECT is sent: proxy tunnel, TLS, WebSocket, INFO, compression. */
 import type { Cancel } from "../../../ports/clock.ts";
-import { exchangeHttpHeads } from "../../../ports/http_request.ts";
+import { basicLogin, openTunnel } from "../../../ports/http_request.ts";
 import { dialInsistently } from "../../../ports/insistent_dial.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
-import { base64Of } from "../../../protocol/bytes/bytes.ts";
-import { statusOf } from "../../../protocol/http_head.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafProxyOptions, LeafRemoteOptions } from "../embedded_nats_options.ts";
 import { FirstLines } from "../peers/mod.ts";
@@ -101,15 +99,7 @@ export class HubHandshake {
   async #tunnel(connection: Connection, { username = "", password = "", timeout }: LeafProxyOptions): Promise<void> {
     this.#limit(timeout ?? PROXY_TIMEOUT, "the proxy did not reply");
     const target = nameOf(this.#target.url);
-    const login = base64Of(new TextEncoder().encode(`${username}:${password}`));
-    const response = await exchangeHttpHeads(connection, [
-      ...[`CONNECT ${target} HTTP/1.1`, `Host: ${target}`],
-      ...username === "" ? [] : [`Proxy-Authorization: Basic ${login}`],
-    ]);
-    const status = statusOf(response);
-    if (status >= 200 && status < 300) return;
-    const remedy = status === 407 ? ': check "username" and "password" of "proxy"' : "";
-    throw new NetworkFailed("", `the proxy replied ${JSON.stringify(response.firstLine)}${remedy}`);
+    await openTunnel(connection, target, basicLogin(username, password), '"username" and "password" of "proxy"');
   }
 
   async #secure(plain: Connection): Promise<Connection> {
