@@ -9,9 +9,10 @@ export interface Provenance {
   /**
    * - `reply`: the server sends it to a subject that a client has named, and may have no right to publish to. It reaches
    *   NATS subscribers only.
+   * - `internal`: a reply whose payload `deny_imports` denies. It reaches only this cluster's mirrors and sources.
    * - `muted`: its publisher has no right to its reply subject, so the server does not reply.
    */
-  readonly kind: "publish" | "reply" | "muted";
+  readonly kind: "publish" | "reply" | "internal" | "muted";
   /** Subjects or patterns that cover those of the stored messages in its payload. Deny lists apply to them. */
   readonly sources: readonly ByteText[];
 }

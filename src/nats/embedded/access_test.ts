@@ -158,13 +158,33 @@ for (const list of ["denyImports", "denyExports"]) {
     const edge = await startEmbedded({ leafNodes: { ...leafNodes, ...hubOptions().leafNodes } });
     await leafed(edge);
     const [from, to] = list === "denyImports" ? [hub, edge] : [edge, hub];
-    for (const each of DESTINATIONS) {
-      const isOwnCopy = list === "denyImports" && each.startsWith("$JS.");
-      assert.deepEqual(await deliveredAcross(from, to, each), [...isOwnCopy ? ["pay.secret"] : [], "pay.open"], each);
-    }
+    for (const each of DESTINATIONS) assert.deepEqual(await deliveredAcross(from, to, each), ["pay.open"], each);
     await closeAll(edge, hub);
   });
 }
+
+Deno.test("a reply that deny_imports denies reaches the cluster's own subscriptions, and no client or leaf", async () => {
+  const hub = await startEmbedded(hubOptions());
+  const remote = { denyImports: ["pay.secret"], isHub: true };
+  const edge = await startMember("edge", [], {}, leafOptions(leafPort(hub), remote));
+  const other = await startMember("other", [routePort(edge)], {}, hubOptions());
+  await Promise.all([leafed(edge), meshed(edge, other)]);
+  const readers = [await open(other, "", "SUB _INBOX.* 1\r\n"), await openLeaf(other, "")];
+  await readers[1]!.ask("LS+ _INBOX.*\r\n");
+  let copied = 0;
+  other.openBus("mirror").subscribe("_INBOX.*", () => void copied++);
+  const probe = hub.openBus("probe");
+  await eventually(() => probe.isHeard?.(bytes("_INBOX.get")) || undefined, "the interest");
+  readers.push(await open(edge, "", "SUB _INBOX.* 1\r\n"));
+  const get = (source: string, text: string) => `PROV reply ${source}\r\nLMSG _INBOX.get 3\r\n${text}\r\n`;
+  const delivery = "LMSG _INBOX.pull $JS.ACK.S.c.1.1.1.1.0@pay.secret 3\r\npin\r\n";
+  await (await openLeaf(hub, "")).ask(
+    get("pay.secret", "pin") + get("a pay.>", "pin") + delivery + get("pay.open", "end"),
+  );
+  for (const reader of readers) assert.doesNotMatch(await reader.until((text) => text.includes("\nend")), /\npin/);
+  await eventually(() => copied === 4 || undefined, "the copies");
+  await closeAll(other, edge, hub);
+});
 
 Deno.test("a second login keeps only the subscriptions that its user could make", async () => {
   const config = `accounts {

@@ -353,7 +353,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
   /** Queues a message for this client. Returns `false` if the client does not get it. */
   deliver(subscription: NatsSubscription, message: Message): boolean {
     if (this.closed || (!this.request.echo && message.origin === this)) return false;
-    if (this.#permissions !== undefined && !this.#permissions.mayReceive(subscription, message)) {
+    if (message.isInternal || this.#permissions?.mayReceive(subscription, message) === false) {
       return this.#withhold(subscription, message);
     }
     const { size } = message;

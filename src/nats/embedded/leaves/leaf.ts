@@ -334,6 +334,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (!this.mayHear(message)) return this.#violated(message.subjectText);
     const local = mapped(message, account);
     if (!this.#rights.maySend(local, local !== message)) return this.#violated(publishedSubjectOf(local));
+    this.#rights.restrict(local);
     let sent = this.#rights.checkDestinations(local, account.domainPrefix);
     if (typeof sent === "string") return this.#refuseDestination(account.name, local, sent);
     if (message.headerSize > 0 && !this.#speaksForOthers(account)) sent = withRequesterOf(account.name, sent);

@@ -59,7 +59,11 @@ export class Message {
 
   /** Whether only NATS subscribers may get it. */
   get isServerReply(): boolean {
-    return this.provenance?.kind === "reply";
+    return this.provenance?.kind === "reply" || this.isInternal;
+  }
+
+  get isInternal(): boolean {
+    return this.provenance?.kind === "internal";
   }
 
   /** Whether it has a reply subject that the server may reply to. */

@@ -17,8 +17,9 @@ export function writeProvenance(outbox: Outbox, { provenance, buffer, subjectSta
   outbox.length += line.length;
 }
 
-/** A kind of a later release counts as a reply, which reaches the fewest recipients. */
+/** A kind of a later release counts as internal, which reaches the fewest recipients. */
 export function readProvenance(parser: FrameParser): Provenance {
   const sources = Array.from({ length: parser.tokenCount - 1 }, (_, i) => token(parser, i + 1));
-  return { kind: token(parser, 0) === "muted" ? "muted" : "reply", sources };
+  const kind: string = token(parser, 0);
+  return { kind: kind === "muted" || kind === "reply" ? kind : "internal", sources };
 }
