@@ -36,6 +36,8 @@ import { required } from "../../protocol/assert.ts";
 import { adoptRetained, isAdoptionDue } from "./adoption.ts";
 import { memoryOfAccount } from "./account_memory.ts";
 import { overtake } from "./subscription_records.ts";
+import { QueueExpiry } from "./queue_expiry.ts";
+import { TopicOrder } from "./topic_order.ts";
 
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
@@ -142,6 +144,7 @@ export class AccountBroker {
     if (this.#isRecovered) this.#handlers?.reassignment.maintain();
     if (this.#isRecovered) {
       parts?.accepted.maintain();
+      if (parts?.expiry.isDue) this.#schedule(() => parts.expiry.run(this.#ready.sessions.all));
       this.#handlers?.statistics.maintain();
     }
     if (parts !== undefined && isAdoptionDue(parts)) this.#schedule(() => adoptRetained(parts));
@@ -174,11 +177,13 @@ export class AccountBroker {
     const log = new SessionLog(deps, channel, this.#failed);
     const retained = new Retained(log);
     const rights = new Rights(deps.host, deps.account);
+    const order = new TopicOrder(log.next - 1, deps.host.accountMemory / 2);
+    const shared = { ...deps, order, expiry: new QueueExpiry(log, deps.clock) };
     const parts: AccountParts = {
-      ...{ ...deps, log, retained, schedule: this.#schedule, failed: this.#failed },
+      ...{ ...shared, log, retained, schedule: this.#schedule, failed: this.#failed },
       subscriptions: new Subscriptions(tap, rights),
       rights,
-      router: new Router(deps, tap, log, retained, (session, subject) => overtake(parts, session, subject)),
+      router: new Router(shared, tap, log, retained, (session, subject) => overtake(parts, session, subject)),
       captures: new Captures(deps, tap, log, this.#schedule),
       accepted: new Accepted(log, deps.clock),
     };

@@ -26,8 +26,9 @@ export function refusalOfMemory(
 }
 
 /** Returns what the account's broker takes beyond its stream's index. */
-export function memoryOfAccount({ subscriptions, held }: AccountParts): number {
-  return USUAL_SHARE * (held.sessionBytes + subscriptions.bytes) + RECEIPT_BYTES * held.receipts;
+export function memoryOfAccount({ subscriptions, held, order, expiry }: AccountParts): number {
+  return USUAL_SHARE * (held.sessionBytes + subscriptions.bytes) + RECEIPT_BYTES * held.receipts + order.waitingBytes +
+    expiry.memory;
 }
 
 /** Returns why the server has no memory for the records of a message. Replacing a retained message takes none. */

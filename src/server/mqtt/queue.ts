@@ -12,6 +12,7 @@ import { holderOfId, substituteId, type Substitutes, substituteSubjectOf } from 
 import { type Entry, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 import type { MemoryAdmission } from "../memory/mod.ts";
+import { type TopicOrder, type Waiting, WaitingMessages } from "./topic_order.ts";
 
 const READ_RETRY: Millis = 1_000;
 /** No message is read while this much waits for the node's link. */
@@ -20,6 +21,7 @@ const LINK_RETRY: Millis = 20;
 
 export interface QueueDependencies {
   readonly log: SessionLog;
+  readonly order: TopicOrder;
   readonly clock: Clock;
   readonly journal: Pick<Journal, "operationsVersion">;
   readonly memory?: Pick<MemoryAdmission, "budget"> | undefined;
@@ -76,6 +78,7 @@ export class Queue {
   readonly completionSubject: string;
   readonly #deps: QueueDependencies;
   #flow: Flow | undefined;
+  #waiting: WaitingMessages | undefined;
 
   constructor(deps: QueueDependencies, readonly session: number) {
     this.#deps = deps;
@@ -120,7 +123,26 @@ export class Queue {
   }
 
   stop(): void {
-    this.#flow = this.onShorter = undefined;
+    this.#waiting?.drop();
+    this.#flow = this.onShorter = this.#waiting = undefined;
+  }
+
+  /** Returns the last entry that a message with QoS 0 must follow, or 0 if it may be sent now. */
+  awaitedBy(subject: string): Sequence {
+    const unsent = this.#firstUnsent();
+    if (unsent === Infinity) return 0;
+    const last = Math.min(this.committed, this.#deps.order.lastEntryOf(subject));
+    return unsent <= last ? last : 0;
+  }
+
+  /** Keeps a message with QoS 0 for the present connection. Returns `false` if there is no space for it. */
+  hold(message: Waiting): boolean {
+    return (this.#waiting ??= new WaitingMessages(this.#deps.order)).add(message);
+  }
+
+  /** Removes a committed entry, unless its delivery has begun. */
+  expire(sequence: Sequence, size: number): void {
+    if (sequence > this.sent && !this.#deps.log.isRemoving(sequence)) this.withdraw({ sequence, size });
   }
 
   /** PUBREC. PUBREL follows the commit, because the client forgets the message then. */
@@ -148,10 +170,13 @@ export class Queue {
     return this.#flow?.inFlight.get(sequence)?.size !== undefined;
   }
 
-  /** Removes a committed entry while the session has no connection. */
-  withdraw({ sequence, entry, size }: Queued): void {
+  /** Removes a committed entry that is not in flight. */
+  withdraw({ sequence, size }: Pick<Queued, "sequence" | "size">): void {
+    const { log } = this.#deps;
     this.#discard(sequence, size);
-    if (entry.qos === 2) this.#deps.log.discard(sequence + 1);
+    this.#discardSubstitute(sequence);
+    if (log.index.subjectAt(sequence + 1)?.name === this.completionSubject) log.discard(sequence + 1);
+    this.#sendWaiting();
   }
 
   /** Removes all committed records. */
@@ -201,15 +226,26 @@ export class Queue {
     if (substitute !== undefined) this.#deps.log.discard(substitute.record);
   }
 
+  /** Returns the first committed entry that the present connection has not got, or `Infinity`. */
+  #firstUnsent(): Sequence {
+    const cursor = this.#flow?.cursor ?? 0;
+    if (cursor >= this.committed) return Infinity;
+    const { log, log: { index } } = this.#deps;
+    let next = index.has(cursor) ? index.nextTo(cursor) : index.subject(this.entrySubject)?.firstFrom(cursor) ?? 0;
+    for (; next > 0 && log.isRemoving(next); next = index.nextTo(next)) if (this.#flow) this.#flow.cursor = next;
+    return next === 0 || next > this.committed ? Infinity : next;
+  }
+
+  #sendWaiting(): void {
+    if (this.#waiting?.sendBefore(this.#firstUnsent()) === false) this.#waiting = undefined;
+  }
+
   /** Returns the entry that may be sent now, or 0. */
   #next(flow: Flow): Sequence {
-    const { log, log: { index } } = this.#deps;
-    if (flow.cursor >= this.committed) return 0;
+    const { log } = this.#deps;
     if (flow.inFlight.size >= flow.receiver.window || flow.bytes >= flow.receiver.windowBytes) return 0;
-    const { cursor } = flow;
-    let next = index.has(cursor) ? index.nextTo(cursor) : index.subject(this.entrySubject)?.firstFrom(cursor) ?? 0;
-    while (next > 0 && log.isRemoving(next)) next = index.nextTo(flow.cursor = next);
-    if (next === 0 || next > this.committed) return 0;
+    const next = this.#firstUnsent();
+    if (next === Infinity) return 0;
     const holder = this.substitutes?.has(next) === true ? 0 : holderOfId(log, this, packetIdOf(next), next);
     if (holder === 0) return next;
     this.#awaitId(flow, next, holder);
@@ -245,9 +281,11 @@ export class Queue {
     if (crowded !== undefined) return void crowded.then(() => this.#resume(flow)).catch(failed);
     this.read(sequence).then((queued) => {
       if (flow !== this.#flow) return;
+      // The entry may have expired during the read.
+      if (this.#firstUnsent() !== sequence) return this.#resume(flow);
       // A delivery that has begun must end, or the client would take a later message with its identifier for it.
       if (queued !== undefined && (queued.message.lifetime !== 0 || sequence <= this.sent)) this.#send(flow, queued);
-      else this.#skip(flow, sequence, size);
+      else this.withdraw({ sequence, size });
       this.#resume(flow);
     }).catch((error: unknown) => {
       if (error instanceof StoreFailed) clock.wakeAt(clock.now() + READ_RETRY, () => this.#resume(flow));
@@ -259,14 +297,6 @@ export class Queue {
   #waitToRead({ receiver: { link } }: Flow, size: number): Promise<void> | undefined {
     const { memory, clock } = this.#deps;
     return (link?.backlog ?? 0) > LINK_BYTES ? sleep(clock, LINK_RETRY) : memory?.budget.waitForOutput(size);
-  }
-
-  #skip(flow: Flow, sequence: Sequence, size: number): void {
-    const { log } = this.#deps;
-    flow.cursor = sequence;
-    this.#discard(sequence, size);
-    this.#discardSubstitute(sequence);
-    if (log.index.subjectAt(sequence + 1)?.name === this.completionSubject) log.discard(sequence + 1);
   }
 
   #send(flow: Flow, { sequence, entry: { qos, retain, identifiers, shared }, message, size }: Queued): void {
@@ -289,5 +319,6 @@ export class Queue {
       id: this.substitutes?.get(sequence)?.id,
       isDuplicate,
     });
+    this.#sendWaiting();
   }
 }

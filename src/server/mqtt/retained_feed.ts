@@ -28,6 +28,8 @@ interface Progress {
   next: Sequence;
   /** The matching records from `next` on, in descending order. Only the subscription that is being served has them. */
   records?: Sequence[] | undefined;
+  /** The subject of the next record, if that must follow queued messages. */
+  behind?: string | undefined;
 }
 
 interface Chunk {
@@ -116,7 +118,7 @@ export class RetainedFeed {
     const crowded = this.#parts.memory?.budget.waitForOutput(0);
     if (crowded !== undefined) void crowded.then(() => this.#continueLater());
     else if (this.#castRoom <= 0) this.#askNode();
-    else if (this.#queueRoom(subscription).some((room) => room <= 0)) {
+    else if (this.#queueRoom(subscription).some((room) => room <= 0) || this.#isBehind(progress.behind)) {
       this.#session.queue.onShorter = () => this.#continueLater();
     } else {
       try {
@@ -160,27 +162,43 @@ export class RetainedFeed {
     const records = progress.records ??= retained.matching(subscription.pattern).filter(isOwed).reverse();
     const [count, queueBytes] = this.#queueRoom(subscription);
     const messages: [Sequence, MqttMessage][] = [];
+    progress.behind = undefined;
     let room = memory?.budget.waitForOutput(0) === undefined ? Math.min(CHUNK_BYTES, queueBytes, this.#castRoom) : 0;
     for (let sequence; room > 0 && messages.length < count && (sequence = records.pop()) !== undefined;) {
       const message = await retained.read(sequence);
+      if (message !== undefined && this.#isBehind(message.subject) && !this.#isQueued(subscription, message)) {
+        records.push(sequence);
+        progress.behind = message.subject;
+        break;
+      }
       room -= message === undefined ? MESSAGE_BYTES : sizeOf(message);
       if (message !== undefined) messages.push([sequence, message]);
     }
     return { messages, next: records.at(-1) ?? Infinity };
   }
 
-  /** Returns what is owed afterwards. A message that a limit keeps out of the queue is sent with QoS 0. */
+  #isBehind(subject: string | undefined): boolean {
+    return subject !== undefined && this.#session.queue.awaitedBy(subject) > 0;
+  }
+
+  /** A message that a limit keeps out of the queue is sent with QoS 0. */
+  #isQueued(subscription: Subscription, message: MqttMessage): boolean {
+    const { router, host: { limits } } = this.#parts;
+    const recipient = recipientOf(subscription, message);
+    return recipient.qos > 0 && this.#session.queue.bytes + sizeOf(message) <= limits.maxQueuedBytes &&
+      router.refusalOf({ ...message, retain: false }, [recipient]) === undefined;
+  }
+
+  /** Returns what is owed afterwards. */
   #send(subscription: Subscription, owed: Owed, { messages, next }: Chunk): Owed {
-    const { router, log, host: { limits } } = this.#parts;
+    const { router, log } = this.#parts;
     const peer = this.#peer;
     const overtaken = new Set(owed.overtaken);
     for (const [sequence, message] of messages.splice(0)) {
       if (overtaken.has(sequence)) continue;
       const recipient = { ...recipientOf(subscription, message), retain: true };
       if (recipient.qos > 0 && sequence < owed.unqueued) continue;
-      const isQueued = recipient.qos > 0 && this.#session.queue.bytes + sizeOf(message) <= limits.maxQueuedBytes &&
-        router.refusalOf({ ...message, retain: false }, [recipient]) === undefined;
-      if (isQueued) router.route(message, [recipient]);
+      if (this.#isQueued(subscription, message)) router.route(message, [recipient]);
       else {
         this.#castBytes += sizeOf(message);
         this.#parts.retained.unsentBytes += sizeOf(message);

@@ -4,28 +4,34 @@ import { type MqttMessage, toNats } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import type { Queue } from "./queue.ts";
-import { type BodyRecord, encodeRecord, type Entry, Kind, RECORD_BYTES, recordSizeOf } from "./records.ts";
+import { aged, type BodyRecord, encodeRecord, type Entry, Kind, RECORD_BYTES, recordSizeOf } from "./records.ts";
 import { longSubjectMemoryOf, type Retained } from "./retained.ts";
 import type { Record, SessionLog } from "./session_log.ts";
 import type { Recipient } from "./subscriptions.ts";
 import { refusalOfRecords } from "./account_memory.ts";
-import type { Session } from "./session.ts";
+import type { Peer, Session } from "./session.ts";
+import type { QueueExpiry } from "./queue_expiry.ts";
+import type { TopicOrder } from "./topic_order.ts";
 
 const EMPTY = new Uint8Array(0);
 /** The most that a subscription identifier adds to an entry. */
 const IDENTIFIER_BYTES = 10;
+/** What a waiting message takes besides its bytes. */
+const WAITING_BYTES = 512;
 
 /** Called before a session that is owed retained messages gets a newer one on this subject. */
 type Overtake = (session: Session, subject: string) => void;
 
+type RouterDependencies = AccountDependencies & { readonly order: TopicOrder; readonly expiry: QueueExpiry };
+
 export class Router {
-  readonly #deps: AccountDependencies;
+  readonly #deps: RouterDependencies;
   readonly #tap: AccountTap;
   readonly #log: SessionLog;
   readonly #retained: Retained;
   readonly #overtake: Overtake;
 
-  constructor(deps: AccountDependencies, tap: AccountTap, log: SessionLog, retained: Retained, overtake: Overtake) {
+  constructor(deps: RouterDependencies, tap: AccountTap, log: SessionLog, retained: Retained, overtake: Overtake) {
     this.#deps = deps;
     this.#tap = tap;
     this.#log = log;
@@ -86,36 +92,43 @@ export class Router {
     return sequence;
   }
 
-  /** Sends the message to the recipients with QoS 0 now. */
+  /** Sends the message to the recipients with QoS 0, behind their queued messages of its topic. */
   cast(message: MqttMessage, recipients: readonly Recipient[]): void {
-    for (const { session, qos, retain, identifiers, group, isOwed } of recipients) {
-      const { peer } = session;
-      if (qos > 0 || peer === undefined) continue;
+    let copy: MqttMessage | undefined;
+    for (const recipient of recipients) {
+      const { session, session: { peer } } = recipient;
+      if (recipient.qos > 0 || peer === undefined) continue;
       if (peer.link.isCongested) {
-        this.#dropFor(peer.link.node);
+        this.#drop("node", peer.link.node);
         continue;
       }
-      if (isOwed === true) this.#overtake(session, message.subject);
-      const connection = peer.id;
-      peer.send({
-        kind: "deliver",
-        connection,
-        message,
-        qos,
-        retain,
-        identifiers,
-        group,
-        sequence: 0,
-        isDuplicate: false,
-      });
+      const after = session.queue.awaitedBy(message.subject);
+      if (after > 0 && !this.#hold(peer, recipient, copy ??= copyOf(message), after)) {
+        this.#drop("client", session.record.clientId);
+        continue;
+      }
+      if (recipient.isOwed === true) this.#overtake(session, message.subject);
+      if (after === 0) send(peer, recipient, message);
     }
   }
 
-  #dropFor(node: string): void {
+  #hold(peer: Peer, recipient: Recipient, message: MqttMessage, after: Sequence): boolean {
+    const { clock } = this.#deps;
+    const since = clock.now();
+    return recipient.session.queue.hold({
+      after,
+      size: WAITING_BYTES + recordSizeOf(message),
+      send() {
+        const current = aged(message, clock.now() - since);
+        if (current.lifetime !== 0) send(peer, recipient, current);
+      },
+    });
+  }
+
+  #drop(slow: "node" | "client", name: string): void {
     this.#deps.counters.dropped++;
-    this.#deps.problems.error(() =>
-      `MQTT: node ${JSON.stringify(node)} is too slow, so its clients miss QoS 0 messages`
-    );
+    const loss = slow === "node" ? "its clients miss" : "it misses";
+    this.#deps.problems.error(() => `MQTT: ${slow} ${JSON.stringify(name)} is too slow, so ${loss} QoS 0 messages`);
   }
 
   #enqueue(message: MqttMessage, recipients: readonly Recipient[], closing: number): void {
@@ -123,7 +136,7 @@ export class Router {
     const count = recipients.reduce((sum, { qos }) => sum + qos, closing);
     const body = encodeRecord({ count } satisfies BodyRecord, message);
     const size = body.length;
-    log.append(Kind.body, body);
+    const first = log.append(Kind.body, body);
     const offers = recipients.map((entry) => {
       const { queue } = entry.session;
       const sequence = log.append(queue.entrySubject, encodeEntry(entry));
@@ -131,7 +144,11 @@ export class Router {
       queue.added(size, entry.shared !== "");
       return { sequence, entry, message, size };
     });
-    log.after(() => offers.forEach((queued) => queued.entry.session.queue.offer(queued)));
+    log.after(() => {
+      this.#deps.order.committed(message.subject, first + count);
+      this.#deps.expiry.committed(first, message);
+      for (const queued of offers) queued.entry.session.queue.offer(queued);
+    });
   }
 
   /** Returns the key of the limit that keeps the message out of the queue. `doctor` then reports the queue as full. */
@@ -156,6 +173,26 @@ export class Router {
     );
     return false;
   }
+}
+
+function send(peer: Peer, { retain, identifiers, group }: Recipient, message: MqttMessage): void {
+  const connection = peer.id;
+  peer.send({
+    kind: "deliver",
+    connection,
+    message,
+    qos: 0,
+    retain,
+    identifiers,
+    group,
+    sequence: 0,
+    isDuplicate: false,
+  });
+}
+
+/** A view would keep a whole input buffer alive. */
+function copyOf(message: MqttMessage): MqttMessage {
+  return { ...message, payload: new Uint8Array(message.payload), properties: new Uint8Array(message.properties) };
 }
 
 /** Returns about what the stream counts for the retained copy, the body and the entries of a message. */

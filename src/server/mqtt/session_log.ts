@@ -256,6 +256,13 @@ export class SessionLog {
     return this.index.subject(Kind.body)?.lastUpTo(entry) ?? 0;
   }
 
+  /** Returns the remaining entries and completions of a committed body, with their subjects. */
+  queuedAfter(body: Sequence): [Sequence, string][] {
+    const found: [Sequence, string][] = [];
+    this.index.visit(body + 1, (sequence, { name }) => this.#isQueued(sequence) && found.push([sequence, name]) > 0);
+    return found;
+  }
+
   /** The length of a committed body's data. */
   sizeOfBody(body: Sequence): number {
     return Math.max(0, this.index.sizeAt(body) - BODY_OVERHEAD);
