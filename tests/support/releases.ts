@@ -26,9 +26,9 @@ export function hasRelease(release: Release): boolean {
   return false;
 }
 
-/** Returns the command that runs the release. */
-export function unpackRelease({ folder }: Scenario, { commit }: Release): string[] {
-  const files = ["src", "cli.ts", "mod.ts", "deno.json", "deno.lock", "package.json"];
+/** Returns the command that runs the release. `more` are further files to unpack. */
+export function unpackRelease({ folder }: Pick<Scenario, "folder">, { commit }: Release, ...more: string[]): string[] {
+  const files = ["src", "cli.ts", "mod.ts", "deno.json", "deno.lock", "package.json", ...more];
   assert.ok(succeeds("git", "archive", "--prefix=release/", "-o", `${folder}/release.tar`, commit, ...files));
   assert.ok(succeeds("tar", "-xf", `${folder}/release.tar`, "-C", folder));
   const release = `${folder}/release`;

@@ -7,7 +7,10 @@ import { silentLog } from "../../../src/ports/log.ts";
 import { nanosFromMillis } from "../../../src/protocol/units.ts";
 import { ClusterTime } from "../../../src/server/replica/cluster_time.ts";
 import { MemoryFiles } from "../../support/virtual/memory_files.ts";
-import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { RELEASES } from "../../../scripts/releases.ts";
+import { hasRelease } from "../../support/releases.ts";
+import { loadRelease } from "../../support/virtual/released_program.ts";
+import { MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { SocketProcess } from "../../support/virtual/socket_net.ts";
 import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
 import { DISK, diskTest } from "../full_disks/disk_user.ts";
@@ -526,4 +529,42 @@ siteTest("short runs after an upgrade add up, although each begins at the same d
     await site.sleep(12_000);
   }
   assert.deepEqual(await lasting(site, "late"), []);
+});
+
+/** Upgrades node by node while the clocks are a day behind the timestamps. Each release leads the mixed cluster. */
+async function upgradeBehind(site: MqttSite, corrected: string): Promise<void> {
+  const setClocks = (error: number) => site.nodes.forEach((node) => setClock(node, error));
+  await begin(site);
+  await reboot(site, corrected === "before" ? 0 : -DAY);
+  for (const [i, node] of site.nodes.entries()) {
+    if (i === 2 && corrected === "during") setClocks(0), await site.sleep(2_000);
+    await node.stop();
+    node.program = undefined;
+    node.start();
+    await site.until(() => node.server !== undefined && site.leader !== undefined);
+    await site.sleep(1_000);
+    if (i < 2) await makeLeader(site, site.nodes[2 * i]!);
+  }
+  await site.sleep(4_000);
+  if (corrected === "in a downtime after") await reboot(site, 0);
+  else setClocks(0);
+  await checkLifetimes(site);
+}
+
+const LAST_UNRECORDED = RELEASES.find(({ version }) => version === "1.6.0")!;
+
+Deno.test("lifetimes survive a rolling upgrade from 1.6.0", { ignore: !hasRelease(LAST_UNRECORDED) }, async (test) => {
+  const folder = Deno.makeTempDirSync();
+  try {
+    const program = await loadRelease(folder, LAST_UNRECORDED);
+    for (const corrected of ["before", "during", "after", "in a downtime after"]) {
+      await test.step(`the clocks are corrected ${corrected} it`, async () => {
+        const site = new MqttSite({ nodes: 3 });
+        for (const node of site.nodes) node.program = program, setClock(node, corrected === "before" ? DAY : 0);
+        await site.run(() => upgradeBehind(site, corrected));
+      });
+    }
+  } finally {
+    Deno.removeSync(folder, { recursive: true });
+  }
 });

@@ -26,6 +26,9 @@ const SCRIPT_TIMEOUT: Millis = 900_000;
 /** Enough real turns of the event loop for the imports of one step of a start. */
 const IMPORT_TURNS = 12;
 
+const CURRENT = { serve, builtIns, parseCommandLine, effectiveOptions };
+export type Program = typeof CURRENT;
+
 export interface SiteOptions {
   /** 1 is a standalone server. */
   readonly nodes?: 1 | 3;
@@ -144,6 +147,8 @@ export class MqttSite {
 }
 
 export class SiteNode {
+  /** What the next process runs, if not the current sources. */
+  program: Program | undefined;
   files = new MemoryFiles();
   log = new RecordingLog();
   clock: ProcessClock;
@@ -188,6 +193,7 @@ export class SiteNode {
       this.fatal = reason;
     };
     const usage = () => ({ memory: 0, memoryLimit: site.options.memory, cores: 0, cpu: 0 });
+    const { serve, builtIns } = this.program ?? CURRENT;
     serve(this.#options(), {
       system: { clock, random: site.random.fork(), files, network, log, natsLog: log, usage } as unknown as System,
       registry: builtIns(),
@@ -213,7 +219,7 @@ export class SiteNode {
     this.server = undefined;
     this.clock.kill();
     this.#sockets?.kill();
-    this.files = isPowerLoss ? files.afterCrash(randomSurvival(random)) : files.afterKill();
+    this.files = isPowerLoss ? files.afterCrashWithinLimits(randomSurvival(random)) : files.afterKill();
     this.files.capacity = files.capacity;
     this.files.fileLimit = files.fileLimit;
     files.switchOff();
@@ -294,6 +300,7 @@ export class SiteNode {
       `host: "${this.host}"\njetstream { store_dir: "/data" }\nmqtt { port: 1883\n${mqtt} }\n${config}${cluster}`;
     // Any other file is empty.
     const read = (path: string) => path === "x.conf" ? text : "";
+    const { parseCommandLine, effectiveOptions } = this.program ?? CURRENT;
     const parsed = parseCommandLine(["-c", "x.conf"], { read, env: () => undefined });
     assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
     return effectiveOptions(parsed.options, () => undefined);

@@ -95,6 +95,16 @@ export class MemoryFiles implements Files {
     return new MemoryFiles(this.#root.afterCrash(once));
   }
 
+  /**
+   * As {@link afterCrash}, but within this disk's limits. A file system commits a removal or a truncation before it reuses the
+   * space, so a power loss cannot bring back more than fits.
+   */
+  afterCrashWithinLimits(survives: Survival): MemoryFiles {
+    const left = this.afterCrash(survives);
+    if (left.used <= this.capacity && left.fileCount <= this.fileLimit) return left;
+    return this.afterCrash((change) => change.kind === "write" ? survives(change) : 1);
+  }
+
   /** Returns the disk as a kill of the process would leave it now: all data, and no locks. */
   afterKill(): MemoryFiles {
     const left = new MemoryFiles(this.#root.afterKill());

@@ -185,3 +185,17 @@ Deno.test("a disk that fakes syncs loses synced data, unless it settles before t
   files.settle();
   assert.deepEqual(files.afterCrash(() => 0).tree(""), [{ path: "/d/a", size: 3 }]);
 });
+
+Deno.test("a power loss brings a removed file back only if its space was not reused", () => {
+  for (const limits of [{}, { capacity: 15 }, { fileLimit: 4 }]) {
+    const files = Object.assign(new MemoryFiles(), limits);
+    const write = (path: string) => files.open(path, { mode: "create" }).writeAt(new Uint8Array(10), 0, true);
+    for (const path of ["/a", "/b"]) files.makeDirectory(path);
+    write("/a/old");
+    files.settle();
+    files.remove("/a/old");
+    write("/b/new");
+    files.syncDirectory("/b");
+    assert.equal(files.afterCrashWithinLimits(() => 0).exists("/a/old"), Object.keys(limits).length === 0);
+  }
+});
