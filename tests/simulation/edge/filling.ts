@@ -230,9 +230,11 @@ export class Filling {
 /** `lines` are what one process has logged during one episode. Each handover and each installation is an event of its own. */
 function checkLoggedOnce(lines: readonly string[]): void {
   const ended = lines.findLastIndex((line) => line.includes("enough free space again"));
-  const aboutSpace = lines.slice(ended + 1).filter((line) =>
-    /^(WRN|ERR) .*(space|disk is full|almost full)/.test(line) && !line.includes("from a snapshot")
-  );
-  const repeated = aboutSpace.find((line, i) => aboutSpace.indexOf(line) < i);
-  if (repeated !== undefined) throw new Violation("an episode logs each line once", repeated);
+  let logged: string[] = [];
+  for (const line of lines.slice(ended + 1)) {
+    if (line.includes("fetching snapshot")) logged = logged.filter((each) => !each.includes("from a snapshot"));
+    if (!/^(WRN|ERR) .*(space|disk is full|almost full)/.test(line)) continue;
+    if (logged.includes(line)) throw new Violation("an episode logs each line once", line);
+    logged.push(line);
+  }
 }
