@@ -23,8 +23,13 @@ const DEFINITION_OVERHEAD = 512;
 const READER_BYTES = 4 * KIB;
 /** The part of the reserve that is for records, on all but small disks. */
 export const STORE_RESERVE_MAX = 8 * MIB;
+/**
+ * The Raft log is freed by writing its messages to slices. They are admitted with both copies, so they fill at most half of the
+ * shares, and a slice has two files.
+ */
+const BACKLOG_FILES = DISK_SHARES;
 /** The number of files in the reserve. */
-export const RESERVED_FILES = 24;
+export const RESERVED_FILES = BACKLOG_FILES + 24;
 
 /** The most bytes that each part may take. A setting may lower them. */
 export interface DiskBudget {
@@ -96,9 +101,9 @@ export function roomOn(space: { free: number; size: number; freeFiles?: number }
 const FLOORS = {
   /** A new channel or stream. */
   channel: { headroom: 0, reserve: 0, files: RESERVED_FILES + 16 },
-  message: { headroom: 0, reserve: 0, files: 12 },
+  message: { headroom: 0, reserve: 0, files: BACKLOG_FILES + 12 },
   /** A large definition, or a key's deletion that adds more than it removes. */
-  addition: { headroom: 1 / 2, reserve: 0, files: 12 },
+  addition: { headroom: 1 / 2, reserve: 0, files: BACKLOG_FILES + 12 },
   /** A small consumer, subscription or update, which a client may need to drain a stream. */
   reader: { headroom: 1, reserve: 1 / 4, files: 8 },
   /** Messages that free space, or that the disk already has. */

@@ -377,6 +377,13 @@ export class Wal {
 
   #rebase(type: number, index: number, term: number): void {
     this.#usable();
+    try {
+      // The active segment is never deleted, and one large append can make it any size.
+      if (type === RESTART || index === this.lastIndex) this.#segmentFor(0);
+    } catch (cause) {
+      // The older segments can be freed without a new one.
+      if (!isShortage(cause) || this.#failed !== undefined) throw cause;
+    }
     this.#control(type, index, term);
     this.#wanted = this.#segments.active!.size;
     this.syncNow();

@@ -381,3 +381,18 @@ Deno.test("a segment whose creation has failed does not come back behind a later
   wal.append([entry(2, 1)], true);
   assert.equal(open(files.afterCrash(() => 0)).lastIndex, 2);
 });
+
+Deno.test("a log without entries frees an oversized segment, and is also compacted if no file can be created", () => {
+  for (const [isRestart, hasInodes] of [[false, true], [true, true], [false, false]]) {
+    const files = new MemoryFiles();
+    const wal = open(files, { segmentBytes: 1_000 });
+    wal.append([entry(1, 1, "x".repeat(50_000))]);
+    if (!hasInodes) files.fileLimit = files.fileCount;
+    if (isRestart) wal.restart(9, 1);
+    else wal.cut(1);
+    while (wal.tidy());
+    assert.equal(wal.bytes < 1_000, hasInodes);
+    const { corruption, loss, baseIndex, lastTerm } = open(files.afterCrash(() => 0));
+    assert.deepEqual([corruption, loss, baseIndex, lastTerm], [undefined, undefined, isRestart ? 9 : 1, 1]);
+  }
+});

@@ -89,6 +89,12 @@ export class LowSpace {
     this.#deps.reserve?.keepFree?.(this.#snapshotBytes);
   }
 
+  /** The next snapshot is another node's, whatever the size of this node's state. */
+  snapshotFetched(bytes: number): void {
+    this.snapshotBegun();
+    this.snapshotWritten(bytes);
+  }
+
   /** An applied entry has enlarged the state, and so the next snapshot. */
   stateGrew(bytes: number): void {
     if (bytes === 0) return;
@@ -136,7 +142,10 @@ export class LowSpace {
     }
     const successor = this.#isLow ? betterLeader(peers, raft.quorum, demand) : undefined;
     if (successor !== undefined) handOver(successor);
-    return lack ?? new StoreFailed("full", lackText(directory.logPath, room, demand));
+    // The client may be connected to another node, which has the same paths.
+    const place = `at node ${JSON.stringify(directory.member.nodeId)}`;
+    if (lack !== undefined) return new StoreFailed("full", `${lack.message} ${place}`);
+    return new StoreFailed("full", lackText(`${directory.logPath} ${place}`, room, demand));
   }
 
   /** The leader has appended messages up to `index`, and has not sent them yet. */
@@ -157,7 +166,8 @@ export class LowSpace {
     }
     const [least] = rooms.sort((one, other) => one.bytes - other.bytes);
     const files = Math.min(...rooms.map(({ files = Infinity }) => files));
-    const index = applied();
+    // A node that starts has applied nothing, but its disk already has the messages of the compacted entries.
+    const index = Math.max(applied(), directory.wal.baseIndex);
     // The leader subtracts both copies of the later entries, also of those that this log already has.
     const written = least === undefined ? 0 : directory.wal.bytesBetween(index + 1, directory.wal.lastIndex);
     const bytes = Math.min((least?.bytes ?? 0) + written, this.#lack === undefined ? Infinity : -1);
@@ -194,10 +204,10 @@ export class LowSpace {
   /** A new leader cannot count on a member whose room it does not know yet. */
   #peers(): MemberDisk[] {
     const known = this.#deps.raft.livePeers.filter(({ hasReportedRoom }) => hasReportedRoom);
-    return known.map(({ id, voter, state, reportedDisk: disk, room }) => {
+    return known.map(({ id, voter, state, match, reportedDisk: disk, room }) => {
       const backlog = room === undefined ? 0 : this.#entries.after(room.index);
       // A snapshot replaces the entries that the member lacks.
-      return { id, voter, state, disk, backlog, room: state === "snapshot" ? room : this.#roomLeft(room) };
+      return { id, voter, state, match, disk, backlog, room: state === "snapshot" ? room : this.#roomLeft(room) };
     });
   }
 

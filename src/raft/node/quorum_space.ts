@@ -8,17 +8,21 @@ export interface MemberDisk {
   readonly voter: boolean;
   readonly state: "probe" | "replicate" | "snapshot";
   readonly disk: DiskState;
+  /** The last entry that its log is known to have. */
+  readonly match: number;
   /** The space of the entries that it had not stored when it reported its room. */
   readonly backlog: number;
   /** What is left once it has stored the leader's whole log. `undefined` if it reports no room, as earlier releases do. */
   readonly room: Room | undefined;
 }
 
-/** Returns a voter that has no room for `demand` although no quorum can do without it. The leader itself has room. */
+/** If no quorum has room for `demand`, returns the voter that lacks the least. The leader itself has room. */
 export function voterWithoutRoom(peers: readonly MemberDisk[], quorum: number, demand: Demand): NodeId | undefined {
   // Nobody knows how much a node that installs a snapshot has yet to fetch.
   const able = peers.filter((peer) => peer.voter && peer.state !== "snapshot" && hasRoom(peer, demand));
-  return 1 + able.length >= quorum ? undefined : peers.find((peer) => peer.voter && !hasRoom(peer, demand))?.id;
+  if (1 + able.length >= quorum) return undefined;
+  const lacking = peers.filter((peer) => peer.voter && !hasRoom(peer, demand)).sort(byRoom);
+  return (lacking.findLast(({ state }) => state !== "snapshot") ?? lacking.at(-1))?.id;
 }
 
 /** Returns a voter that could commit `demand` without this leader's disk, and would not soon have to hand over again. */
@@ -33,7 +37,8 @@ export function betterLeader(peers: readonly MemberDisk[], quorum: number, deman
 /**
  * Returns the members that get no more entries, because they have no room for them. Such a member keeps its reserve, and
  * catches up from a snapshot that omits what was removed meanwhile. One that the quorum needs at present goes down to the
- * lowest floor. It gets a backlog beyond that only if no quorum of `voters` could ever do without it.
+ * lowest floor. A backlog beyond that goes only to as many as a quorum of `voters` needs: those with the longest logs, on
+ * whose room the entries were admitted.
  */
 export function membersToSpare(peers: readonly MemberDisk[], quorum: number, voters: number): NodeId[] {
   const isOut = ({ room }: MemberDisk) => room !== undefined && !fits(room, { kind: "addition", bytes: 0 });
@@ -42,7 +47,16 @@ export function membersToSpare(peers: readonly MemberDisk[], quorum: number, vot
   const flooded = peers.filter(({ room, backlog }) =>
     room !== undefined && backlog > recordReserve(room.margin) / 4 && !fits(room, { kind: "copy", bytes: 0 })
   );
-  return voters - flooded.filter(({ voter }) => voter).length >= quorum ? flooded.map(({ id }) => id) : [];
+  const ranked = flooded.filter(({ voter }) => voter).sort((one, other) =>
+    one.match - other.match || byRoom(one, other)
+  );
+  const needed = ranked.slice(voters - quorum);
+  return flooded.filter((peer) => !needed.includes(peer)).map(({ id }) => id);
+}
+
+/** Orders members from the least room to the most. */
+function byRoom(one: MemberDisk, other: MemberDisk): number {
+  return (one.room?.bytes ?? 0) - (other.room?.bytes ?? 0);
 }
 
 function hasRoom({ disk, room }: MemberDisk, demand: Demand): boolean {

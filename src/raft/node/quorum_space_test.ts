@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { fits, type WriteClass } from "../../protocol/disk_budget.ts";
-import { type MemberDisk, membersToSpare } from "./quorum_space.ts";
+import { type MemberDisk, membersToSpare, voterWithoutRoom } from "./quorum_space.ts";
 import { SpaceLedger } from "./space_ledger.ts";
 
 const CLASSES: readonly WriteClass[] = ["channel", "message", "addition", "reader", "removal", "copy"];
 const room = (bytes: number, files = Infinity) => ({ bytes, margin: 100, headroom: 100, files });
 const member = (id: string, bytes: number, backlog = 0): MemberDisk => {
-  return { id, voter: true, state: "replicate", disk: "low", backlog, room: room(bytes) };
+  return { id, voter: true, state: "replicate", disk: "low", match: 0, backlog, room: room(bytes) };
 };
 
 Deno.test("each class has a floor in bytes and in files, and a member of release 1.6.0 at its limit takes only removals", () => {
   const admitted = (each: Parameters<typeof fits>[0]) =>
     CLASSES.filter((kind) => fits(each, { kind, bytes: 1 })).length;
   assert.deepEqual([1, 0, -50, -150, -200, -250].map((bytes) => admitted(room(bytes))), [6, 4, 3, 2, 1, 0]);
-  assert.deepEqual([40, 39, 11, 7, 5].map((files) => admitted(room(1, files))), [6, 5, 3, 1, 0]);
+  assert.deepEqual([72, 71, 43, 7, 5].map((files) => admitted(room(1, files))), [6, 5, 3, 1, 0]);
   assert.deepEqual([-99, -100].map((bytes) => admitted({ bytes, margin: 100 })), [3, 2]);
 });
 
@@ -22,7 +22,19 @@ Deno.test("a member that a quorum needs is spared only from a backlog below the 
   assert.deepEqual(membersToSpare([member("c", -60, 500)], 2, 3), []);
   assert.deepEqual(membersToSpare([member("c", -300)], 2, 3), []);
   assert.deepEqual(membersToSpare([member("c", -300, 500)], 2, 3), ["c"]);
-  assert.deepEqual(membersToSpare([member("b", -300, 500), member("c", -300, 500)], 2, 3), []);
+});
+
+Deno.test("a backlog that fits on no member goes only to those that a quorum needs, the longest logs first", () => {
+  const [b, c] = [member("b", -900, 500), member("c", -300, 500)];
+  assert.deepEqual(membersToSpare([{ ...b, match: 9 }, c], 2, 3), ["c"]);
+  assert.deepEqual(membersToSpare([c, b], 2, 3), ["b"]);
+  assert.deepEqual(membersToSpare([b, { ...c, voter: false }], 2, 2), ["c"]);
+});
+
+Deno.test("a refusal names the voter that lacks the least, unless it installs a snapshot", () => {
+  const [b, c, demand] = [member("b", -900), member("c", -10), { kind: "message", bytes: 1 } as const];
+  for (const peers of [[b, c], [c, b]]) assert.equal(voterWithoutRoom(peers, 2, demand), "c");
+  assert.equal(voterWithoutRoom([b, { ...c, state: "snapshot" }], 2, demand), "b");
 });
 
 Deno.test("the unreported writes to one channel count as one new slice", () => {

@@ -327,6 +327,7 @@ export class Snapshotter {
         replica.doubt();
       }
       this.wantedIndex = snapshot.mark.index;
+      node.lowSpace.snapshotFetched(snapshot.state.length);
       try {
         await replica.restore(snapshot.state, backfill);
         await replica.settle();
