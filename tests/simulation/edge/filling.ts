@@ -234,6 +234,8 @@ function checkLoggedOnce(lines: readonly string[]): void {
   for (const line of lines.slice(ended + 1)) {
     if (line.includes("fetching snapshot")) logged = logged.filter((each) => !each.includes("from a snapshot"));
     if (!/^(WRN|ERR) .*(space|disk is full|almost full)/.test(line)) continue;
+    // Each refused command of the operator has its own line.
+    if (line.includes("Error removing node")) continue;
     if (logged.includes(line)) throw new Violation("an episode logs each line once", line);
     logged.push(line);
   }

@@ -188,7 +188,8 @@ Deno.test("a disk that fakes syncs loses synced data, unless it settles before t
 
 Deno.test("a power loss brings a removed file back only if its space was not reused", () => {
   for (const limits of [{}, { capacity: 15 }, { fileLimit: 4 }]) {
-    const files = Object.assign(new MemoryFiles(), limits);
+    const files = new MemoryFiles();
+    Object.assign(files, limits);
     const write = (path: string) => files.open(path, { mode: "create" }).writeAt(new Uint8Array(10), 0, true);
     for (const path of ["/a", "/b"]) files.makeDirectory(path);
     write("/a/old");
