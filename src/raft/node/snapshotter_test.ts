@@ -44,6 +44,7 @@ function node() {
         isAmple: true,
         snapshotBegun() {},
         snapshotWritten() {},
+        snapshotFetched() {},
         lend: (_: number, write: () => void) => write(),
       },
       update: (run: (raft: unknown) => unknown) => run(raft),
