@@ -7,10 +7,11 @@ import type {
   SessionView,
 } from "../protocol/monitoring/mqtt_views.ts";
 import type { Refusal } from "../protocol/operations/outcomes.ts";
+import type { Page, PageRequest } from "../protocol/admin_pages.ts";
 
 /** Each call rejects with NotCommitted `busy` if the broker restarts first, and with StoreFailed. */
 export interface AccountInspector {
-  sessions(): Promise<SessionView[]>;
+  sessions(page: PageRequest): Promise<Page<SessionView>>;
   session(clientId: string): Promise<SessionDetails | undefined>;
   /** Closes the connection, publishes the will and drops the queue. Resolves to whether the session existed. */
   removeSession(clientId: string, id: number | undefined): Promise<boolean | Refusal>;

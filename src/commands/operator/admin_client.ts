@@ -19,6 +19,8 @@ import { PermissionErrors } from "./permission_errors.ts";
 import { ScatterGather, type ScatterGatherOptions } from "./scatter_gather.ts";
 import { absenceOf, Responders, type ResponderScope } from "./responders.ts";
 import { addresseeOf } from "./addressee.ts";
+import { allPages } from "./list_pages.ts";
+import { PAGED_LISTS } from "../../protocol/admin_pages.ts";
 
 const PAUSE: Millis = 250;
 /** The exit code if no server was reachable or none replied. */
@@ -41,6 +43,11 @@ const encoder = new TextEncoder();
 
 /** One server's complete reply. */
 export type AdminReply<T> = ReplyHead & T;
+
+interface Body {
+  readonly request: object;
+  readonly bytes?: Uint8Array | undefined;
+}
 
 export interface AdminClientOptions {
   readonly options: Options;
@@ -205,7 +212,19 @@ export class AdminClient {
 
   async #ask<T extends object>(
     command: AdminCommand,
-    { request, bytes }: { readonly request: object; readonly bytes?: Uint8Array | undefined },
+    body: Body,
+    scope: ResponderScope,
+    timeout?: Millis,
+  ): Promise<Present<T>> {
+    const list = PAGED_LISTS.get(command);
+    if (list === undefined) return await this.#askOnce(command, body, scope, timeout);
+    const askPage = (page: object) => this.#askOnce(command, { request: { ...body.request, ...page } }, scope, timeout);
+    return await allPages(list, askPage) as Present<T>;
+  }
+
+  async #askOnce<T extends object>(
+    command: AdminCommand,
+    { request, bytes }: Body,
     scope: ResponderScope,
     timeout?: Millis,
   ): Promise<Present<T>> {

@@ -2,6 +2,7 @@
 import type { Inbound } from "../../ports/message_bus.ts";
 import { parseClientJson } from "../../protocol/json/client_json.ts";
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
+import type { PageRequest } from "../../protocol/admin_pages.ts";
 
 /** The request is malformed. The message is shown to the operator. */
 export class BadAdminRequest extends Error {
@@ -40,6 +41,10 @@ export class AdminRequest {
   /** Whether the caller may see and change this channel. */
   mayAccess(channel: string): boolean {
     return this.isSystem || !isAccountChannel(channel);
+  }
+
+  get page(): PageRequest {
+    return { paged: this.flag("paged"), after: this.has("after") ? this.text("after") : undefined };
   }
 
   has(name: string): boolean {

@@ -193,7 +193,10 @@ export class Administration {
   }
 
   /** Splits the list into as many parts as needed. With partitioning, the reply also lists each server's channels. */
-  async #partsOfList({ name, items, what }: Extract<Result, { kind: "list" }>, pauses: Pauses): Promise<Uint8Array[]> {
+  async #partsOfList(
+    { name, items, what, next }: Extract<Result, { kind: "list" }>,
+    pauses: Pauses,
+  ): Promise<Uint8Array[]> {
     const { partitions } = this.#deps;
     const lists: Record<string, readonly object[]> = { [name]: items };
     if (partitions !== undefined) lists["servers"] = partitions.servers.flatMap(rowsOf);
@@ -220,7 +223,10 @@ export class Administration {
         size += length;
       }
     }
-    return [...parts, this.#encode({ ...what, ...batch, part: parts.length })];
+    if (next === undefined) return [...parts, this.#encode({ ...what, ...batch, part: parts.length })];
+    // A key can be as long as an item, so it gets a part of its own.
+    parts.push(this.#encode({ ...what, ...batch, part: parts.length, more: true }));
+    return [...parts, this.#encode({ ...what, ...empty(), next, part: parts.length })];
   }
 
   #encode(what: object, bytes?: Uint8Array): Uint8Array {

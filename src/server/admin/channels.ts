@@ -12,6 +12,7 @@ import { firstYounger } from "../replica/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
+import { pageOf } from "../../protocol/admin_pages.ts";
 
 /** The attempts to delete a channel while messages are published to it. */
 const REMOVAL_TRIES = 5;
@@ -21,13 +22,13 @@ export function channelCommands(deps: AdminDependencies): AdminHandlers {
   const { machine: { state } } = deps;
   return {
     "channel.ls": (request) => {
-      const channels = [...state.channels.values()].filter(({ name }) => request.mayAccess(name)).sort((a, b) =>
-        a.name < b.name ? -1 : 1
-      );
+      const channels = [...state.channels.values()].filter(({ name }) => request.mayAccess(name));
+      const { items, next } = pageOf(channels, ({ name }) => name, request.page);
       return Promise.resolve({
         kind: "list",
         name: "channels",
-        items: channels.map((channel) => viewOf(deps, channel)),
+        items: items.map((channel) => viewOf(deps, channel)),
+        next,
       });
     },
     "channel.info": async (request) => {

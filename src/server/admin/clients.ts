@@ -5,13 +5,14 @@ import { admitEviction } from "../../streaming/inspection.ts";
 import type { AdminHandlers } from "./handlers.ts";
 import { commit } from "../publish/mod.ts";
 import type { AdminDependencies } from "./dependencies.ts";
+import { pageOf } from "../../protocol/admin_pages.ts";
 
 export function clientCommands(deps: AdminDependencies): AdminHandlers {
   const { state } = deps.machine;
   return {
-    "client.ls": () => {
-      const clients = [...state.clients.values()].sort((a, b) => a.id < b.id ? -1 : 1);
-      return Promise.resolve({ kind: "list", name: "clients", items: clients.map(viewOf) });
+    "client.ls": (request) => {
+      const { items, next } = pageOf([...state.clients.values()], ({ id }) => id, request.page);
+      return Promise.resolve({ kind: "list", name: "clients", items: items.map(viewOf), next });
     },
     "client.info": (request) => {
       const id = request.text("client");

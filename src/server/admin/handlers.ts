@@ -6,7 +6,14 @@ import type { Provenance } from "../../protocol/provenance.ts";
 
 /** The result of a command. `elsewhere` sends no reply, e.g. because another server owns the channel and replies. */
 export type Result =
-  | { readonly kind: "list"; readonly name: string; readonly items: readonly object[]; readonly what?: object }
+  | {
+    readonly kind: "list";
+    readonly name: string;
+    readonly items: readonly object[];
+    readonly what?: object;
+    /** See `protocol/admin_pages.ts`. */
+    readonly next?: string | undefined;
+  }
   | { readonly kind: "done"; readonly what?: object }
   | { readonly kind: "bytes"; readonly what: object; readonly bytes: Uint8Array; readonly provenance: Provenance }
   | { readonly kind: "gone" }

@@ -1,6 +1,5 @@
 /** The admin commands for MQTT sessions and retained messages. */
 import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
-import { byBytes } from "../../protocol/bytes/text.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
 import { replyFrom } from "../../protocol/provenance.ts";
@@ -26,9 +25,9 @@ export function mqttCommands({ mqtt }: MqttDependencies): AdminHandlers {
     return inspector !== undefined && "kind" in inspector ? inspector : await handler(inspector, request);
   };
   return {
-    "session.ls": inAccount(async (inspector) => {
-      const sessions = await inspector?.sessions() ?? [];
-      return { kind: "list", name: "sessions", items: sessions.sort((a, b) => byBytes(a.client_id, b.client_id)) };
+    "session.ls": inAccount(async (inspector, request) => {
+      const { items = [], next } = await inspector?.sessions(request.page) ?? {};
+      return { kind: "list", name: "sessions", items, next };
     }),
     "session.info": inAccount(async (inspector, request) => {
       const details = await inspector?.session(request.text("client"));

@@ -15,6 +15,7 @@ import { findChannel } from "./channels.ts";
 import { commit } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import type { AdminRequest } from "./admin_request.ts";
+import { pageOf, subscriptionKey } from "../../protocol/admin_pages.ts";
 
 /** The attempts of a command while the subscription's client connects or disconnects. */
 const TRIES = 3;
@@ -28,7 +29,9 @@ export function subscriptionCommands(deps: AdminDependencies): AdminHandlers {
       const channels = channel === undefined
         ? [...state.channels.values()].filter(({ name }) => request.mayAccess(name))
         : [channel];
-      return listOf(deps, channels.flatMap(({ subscriptions }) => [...subscriptions.values()]));
+      const all = channels.flatMap(({ subscriptions }) => [...subscriptions.values()]);
+      const { items, next } = pageOf(all, ({ channel, id }) => subscriptionKey(channel.name, id), request.page);
+      return listOf(deps, items, next);
     },
     "sub.info": (request) => {
       const channel = findChannel(deps, request);
@@ -76,11 +79,12 @@ function isNamed({ id, durableName, group }: Subscription, name: string): boolea
   return group !== undefined && (group.name === name || group.name.endsWith(`:${name}`));
 }
 
-function listOf(deps: AdminDependencies, subscriptions: readonly Subscription[]): Promise<Result> {
+function listOf(deps: AdminDependencies, subscriptions: readonly Subscription[], next?: string): Promise<Result> {
   return Promise.resolve({
     kind: "list",
     name: "subscriptions",
     items: subscriptions.map((each) => viewOf(deps, each)),
+    next,
   });
 }
 

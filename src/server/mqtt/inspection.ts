@@ -16,6 +16,7 @@ import { Kind } from "./records.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
 import { byBytes } from "../../protocol/bytes/text.ts";
+import { pageOf } from "../../protocol/admin_pages.ts";
 
 /** Runs a task, and resolves to its result when everything that it has seen or changed is committed. */
 export type Run = <T>(task: (parts: AccountParts, sessions: Sessions) => Awaitable<T>) => Promise<T>;
@@ -27,7 +28,11 @@ const PAGES = 32, PAGE_MIN = 5_000;
 
 export function inspectorOf(run: Run): AccountInspector {
   return {
-    sessions: () => run(({ account }, { all }) => [...all.values()].map((session) => viewOf(account, session))),
+    sessions: (page) =>
+      run(({ account }, { all }) => {
+        const { items, next } = pageOf([...all.values()], ({ record }) => record.clientId, page);
+        return { items: items.map((session) => viewOf(account, session)), next };
+      }),
     session: (clientId) =>
       run(({ account }, { all }) => {
         const session = all.get(clientId);
