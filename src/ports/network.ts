@@ -105,6 +105,8 @@ export interface Connection {
   readonly isDeflated?: boolean;
   /** The bytes received so far, including those of an incomplete WebSocket message or TLS record that `read` cannot return yet. */
   readonly receivedBytes?: number;
+  /** The size of a buffer that this layer keeps for as long as the connection lasts. */
+  readonly bufferBytes?: number;
   /**
    * Reports at least the bytes that the connection holds before `read` can return them, whenever they grow. `undefined`
    * ends that. Absent: it holds no more than a socket.

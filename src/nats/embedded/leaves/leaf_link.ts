@@ -17,7 +17,7 @@ import {
   STREAM_IDENTIFIER,
 } from "../../../protocol/bytes/s2_stream.ts";
 
-const READ_SIZE = 128 * 1024;
+export const READ_SIZE: number = 128 * 1024;
 const NOTHING: Uint8Array = new Uint8Array(0);
 
 export class LeafLink implements Connection {
@@ -58,6 +58,11 @@ export class LeafLink implements Connection {
   /** Includes the bytes of incomplete blocks and WebSocket messages. */
   get receivedBytes(): number {
     return this.#inner.receivedBytes ?? this.#received;
+  }
+
+  /** A larger buffer has a reservation. */
+  get bufferBytes(): number {
+    return this.isFramed ? READ_SIZE : 0;
   }
 
   /** A WebSocket connection has no S2 stream. */

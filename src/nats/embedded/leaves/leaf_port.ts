@@ -19,9 +19,10 @@ import { DEFAULT_COMPRESSION } from "./compression.ts";
 import type { LeafRegistry } from "./leaf.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { hubInfoLine, type LeafConnect, type OwnLeafInfo, type Welcome } from "./leaf_info.ts";
-import { LeafLink } from "./leaf_link.ts";
+import { LeafLink, READ_SIZE } from "./leaf_link.ts";
 import { acceptConnections } from "../listeners/accepted_connections.ts";
 import { LeafPortFailed } from "./leaf_table.ts";
+import { LEAF_BUFFERS, memoryOfConnection, NO_MEMORY_TO_CONNECT } from "../sessions/mod.ts";
 
 const AUTH_TIMEOUT: Millis = 2_000;
 /** The limit on unauthenticated connections. */
@@ -180,6 +181,10 @@ export class LeafPort implements LeafAcceptor {
       this.#refusals.error(() => `${name} - too many connections that are no leaf nodes yet`);
       return void raw.close();
     }
+    if (!this.#hasMemoryFor(raw)) {
+      this.#refusals.error(() => `${name} - ${NO_MEMORY_TO_CONNECT}`);
+      return void raw.close();
+    }
     this.#unauthenticated.add(raw);
     try {
       const nonce = newNonce(this.#host.random);
@@ -197,6 +202,14 @@ export class LeafPort implements LeafAcceptor {
     } finally {
       this.#unauthenticated.delete(raw);
     }
+  }
+
+  /** The connections that have not logged in will take their buffers too. */
+  #hasMemoryFor(raw: Connection): boolean {
+    const own = raw.isWebSocket === true
+      ? memoryOfConnection(raw)
+      : memoryOfConnection(raw, this.#options.tls !== undefined) + READ_SIZE;
+    return this.#host.memory.admitsClient((own + LEAF_BUFFERS.smallest) * (1 + this.#unauthenticated.size));
   }
 
   async #secured(raw: Connection, nonce: string): Promise<{ connection: Connection; informed: boolean }> {

@@ -6,7 +6,7 @@ import type { Connection } from "../../../ports/network.ts";
 import type { FrameHolder, FrameMemory } from "./frame_memory.ts";
 import type { InputBuffers } from "./input_buffers.ts";
 
-/** A frame of this size needs no reservation. */
+/** A frame of this size needs a reservation only while the budget is short, and then reserves all of its size. */
 const SMALL_FRAME = 64 * 1024;
 
 export interface InputLimits {

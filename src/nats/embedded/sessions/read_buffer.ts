@@ -64,10 +64,11 @@ export class ReadBuffer {
     return Math.min(wanted, this.filled - used < length ? length : 2 * length);
   }
 
-  /** The memory that the incomplete frame after `used` needs, if that is large, otherwise 0. See {@link consume}. */
-  neededAfter(used: number, wanted: number): number {
-    const size = Math.max(wanted, this.bytes.length);
-    return used < this.filled && size > LARGE ? size : 0;
+  /** The memory that the incomplete frame after `used` needs, if that exceeds `allowed`, otherwise 0. See {@link consume}. */
+  neededAfter(used: number, wanted: number, allowed: number = LARGE): number {
+    const { length } = this.bytes;
+    const size = Math.max(wanted, length, this.isFull ? Math.min(2 * length, LARGE) : 0);
+    return used < this.filled && size > allowed ? size : 0;
   }
 
   /**

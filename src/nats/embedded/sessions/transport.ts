@@ -170,10 +170,13 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     const meter = this.#meter;
     if (this.isUnauthenticated) meter.beginLogin();
     else meter.endLogin(this.#buffers.isReserved);
-    let held = 0;
+    const { smallest, kept } = this.#buffers;
+    // The budget covers the buffer up to `allowed`, and a reservation covers a larger one.
+    let held = 0, allowed = kept;
     try {
       while (!this.#closed) {
-        const needed = base + Math.min(buffer.bytes.length, this.#buffers.kept);
+        const counted = Math.min(Math.max(buffer.bytes.length, meter.isReserving ? smallest : 0), allowed);
+        const needed = base + counted + (this.connection.bufferBytes ?? 0);
         if (needed !== held) memory.hold("connections", needed - held);
         held = needed;
         meter.isReading = true;
@@ -200,13 +203,15 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         const wanted = meter.mayAnticipate(this.frameLength)
           ? this.frameLength
           : buffer.nextStep(used, this.frameLength);
-        const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, wanted));
+        const isShort = memory.isShortForClients;
+        allowed = isShort && meter.isReserving ? Math.max(counted, smallest) : kept;
+        const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, wanted, allowed));
         // Released buffers can be collected only once the event loop has had a turn.
         if (granted !== undefined) await granted.then(() => yieldToInput(clock));
         if (this.#closed) return;
         const { length } = buffer.bytes;
         buffer.consume(used, count, wanted, meter.isReserving);
-        if (length > this.#buffers.smallest && memory.isShortForClients) buffer.shrink();
+        if (isShort) buffer.shrink();
         if (buffer.bytes.length < length) this.release();
         if (meter.isBeforeLogin) meter.holdForLogin(buffer.bytes.length);
         if (this.congested !== undefined) await this.#waitForConsumer(this.congested);
