@@ -2,7 +2,8 @@
  * Bundles the sources into JavaScript for packages and binaries, which halves a server's start-up time. The output
  * folder is self-contained and needs no packages. Usage: `deno task bundle` (`dist/bundle`).
  *
- * - `cli.js` the command. It needs `--unstable-net` for a local syslog, and ENGINE_FLAGS.
+ * - `cli.js` the command. It needs `--unstable-net` for a local syslog, and ENGINE_FLAGS. Outside a binary,
+ *   `--unstable-lazy-dynamic-imports` halves the memory of its first start.
  * - `mod.js` the library.
  * - `bcrypt_worker.js` a worker thread, and `…_driver.js` the drivers for databases and WebSocket. They are loaded by
  *   name at run time, so a packager must include them explicitly.

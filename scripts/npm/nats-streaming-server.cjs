@@ -40,6 +40,8 @@ const args = [
   `--import-map=data:application/json,${encodeURIComponent(JSON.stringify({ imports }))}`,
   "--unstable-detect-cjs",
   "--unstable-net",
+  // Otherwise the first start compiles every optional part too, which doubles its memory.
+  "--unstable-lazy-dynamic-imports",
   // As in scripts/engine_flags.ts.
   "--v8-flags=--min-semi-space-size=16,--minor-gc-task-trigger=50,--no-incremental-marking-task,--expose-gc",
   join(__dirname, "../../cli.ts"),
