@@ -5,7 +5,7 @@ import type { Outcome } from "../protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../protocol/units.ts";
 import type { InheritedState } from "./predecessor.ts";
 import type { Corruption, MessageVisitor, SpaceReserve } from "./store.ts";
-import type { MemoryReport } from "../protocol/memory_budget.ts";
+import type { MemoryBudget } from "../protocol/memory_budget.ts";
 
 /** The part of a replica that a standalone server's journal uses. */
 export interface StandaloneReplica {
@@ -47,7 +47,7 @@ export interface Replica extends StandaloneReplica {
   /** The store's reserve. A cluster's node spends it on its log too, and takes no publishes as leader until it is restored. */
   readonly reserve?: SpaceReserve | undefined;
   /** This server's memory budget, which the leader admits state by. */
-  readonly memory?: MemoryReport | undefined;
+  readonly memory?: Pick<MemoryBudget, "capacity" | "clients" | "lasting"> | undefined;
   /** This server's health problems, which the other nodes report too. */
   readonly troubles: HealthProblems;
 

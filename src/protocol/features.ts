@@ -85,6 +85,8 @@ export const Feature = {
   elapsedTime: 6,
   /** A schedule can fire before the due time that a clock that was ahead has given it. */
   earlyFirings: 6,
+  /** The members' memory budgets are replicated state. */
+  recordedBudgets: 6,
 } as const;
 
 export type Feature = typeof Feature[keyof typeof Feature];

@@ -4,6 +4,7 @@
  * the same state takes the same part of the budget after a restart and on every node.
  */
 import { assert } from "./assert.ts";
+import type { Millis } from "./units.ts";
 
 const MB = 1024 * 1024;
 /** The runtime, the code, the young generation and the buffers of a fixed size. A node also has the Raft log's. */
@@ -24,6 +25,10 @@ export const STATE_ITEMS = [
   "sessions",
   "messages",
 ] as const;
+/** A node holds these up to three times: its own, those of a snapshot that it installs, and the snapshot's bytes. */
+export const INDEX_ITEMS = ["indexes", "message_ids", "schedules"] as const;
+/** What a byte of them counts for on a node. */
+export const NODE_COPIES = 2;
 /** What ends with a connection to this server. */
 export const CLIENT_ITEMS = ["connections", "subscriptions"] as const;
 
@@ -72,7 +77,7 @@ export function emptyStateMemory(): StateMemory {
   return Object.fromEntries(STATE_ITEMS.map((item) => [item, 0])) as StateMemory;
 }
 
-/** The process itself, which only a start consults. */
+/** The process itself, which only a start and a snapshot above the budget consult. */
 export interface ProcessMemory {
   /** Returns the bytes that the kernel cannot reclaim. */
   readonly ownMemory?: () => number;
@@ -84,8 +89,8 @@ export class MemoryBudget implements MemoryReport {
   readonly pool: number;
   readonly capacity: number;
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
-  /** Brings the state's figures up to date, if they are old. The streaming server sets it. */
-  refresh: () => void = () => {};
+  /** Brings the state's figures up to date, if they are older than `age`. The streaming server sets it. */
+  refresh: (age?: Millis) => void = () => {};
   /**
    * Returns a promise if a stored message of `bytes` must not be read for a client now, because too much output waits. The
    * caller asks again after it. The embedded NATS server sets it.
@@ -134,6 +139,23 @@ export class MemoryBudget implements MemoryReport {
   get roomAtStart(): number {
     const free = this.#limit * PROCESS_MAX - (this.#process.ownMemory?.() ?? 0);
     return Math.max(START_MIN * this.capacity - this.#state, Math.min(this.pool - this.#state, free));
+  }
+
+  /** The state that grows with a stream's messages, as a node counts it. */
+  get #indexed(): number {
+    return INDEX_ITEMS.reduce((sum, item) => sum + this.#items[item], 0);
+  }
+
+  /** The state that every node loads from a snapshot, and that does not come and go with deliveries. */
+  get lasting(): number {
+    return this.#indexed + this.#items.streams + this.#items.consumers;
+  }
+
+  /** Whether a node can copy its indexes. Admitted state includes that copy, so only a larger one depends on the process. */
+  admitsSnapshot(): boolean {
+    this.refresh(0);
+    return this.#state <= this.capacity ||
+      (this.#process.ownMemory?.() ?? 0) + this.#indexed / NODE_COPIES <= this.#limit;
   }
 
   /** Collects garbage if memory is short and has grown. */

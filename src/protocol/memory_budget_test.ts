@@ -46,3 +46,12 @@ Deno.test("without a limit, nothing is refused", () => {
   assert.deepEqual([budget.isShort, budget.admitsClient(2 ** 50), budget.bufferShare], [false, true, 1]);
   assert.deepEqual([roomForState(budget, budget.state, "addition"), budget.roomAtStart], [Infinity, Infinity]);
 });
+
+Deno.test("a snapshot is refused only above the budget, and only if the process has no room for the copy", () => {
+  const admits = (indexes: number, used: number) => {
+    const budget = new MemoryBudget(128 * MB, true, { ownMemory: () => used * MB });
+    budget.refresh = () => budget.setState({ ...emptyStateMemory(), indexes: indexes * MB });
+    return budget.admitsSnapshot();
+  };
+  assert.deepEqual([admits(40, 120), admits(60, 90), admits(60, 100)], [true, true, false]);
+});

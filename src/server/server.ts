@@ -33,7 +33,7 @@ import { initialState, newestTimestamp, recordAccount, recoverStore, type StoreR
 import type { Broker } from "./mqtt/mod.ts";
 import { messageOf } from "../protocol/errors.ts";
 import type { MemoryBudget } from "../protocol/memory_budget.ts";
-import { admittedCommit, forgetExpiredIds, shortageText } from "./memory/mod.ts";
+import { admittedCommit, forgetExpiredIds, recordBudgets, shortageText } from "./memory/mod.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -303,6 +303,7 @@ export class StreamingServer {
   #maintainMemory(): void {
     const { memory } = this.#parts;
     memory.maintain();
+    void recordBudgets(this.journal, this.machine.state, memory.budget);
     const wasShort = this.#isShortOfMemory;
     this.#isShortOfMemory = memory.budget.isShort;
     if (this.#isShortOfMemory && !wasShort) {

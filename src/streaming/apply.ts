@@ -23,6 +23,7 @@ import { acknowledgeOriginal, connect, disconnect, subscribe, unsubscribe } from
 import { applyAcks, deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
 import { applyLoad } from "./stream_load.ts";
 import { followRetention, removeMessages } from "./retention/mod.ts";
+import { setBudget } from "./memory_use.ts";
 
 /** Never throws. An operation that cannot be applied returns a refusal, the same on every node. */
 export function applyOperation(context: Context, operation: Operation, index: number, now: Millis): Outcome {
@@ -82,6 +83,8 @@ export function applyOperation(context: Context, operation: Operation, index: nu
       return applyLoad(context, operation, index, now);
     case "correct time":
       return correctTime(context, operation);
+    case "set budget":
+      return setBudget(context, operation);
     case "set time":
       return setTime(context, operation);
     case "mark time":

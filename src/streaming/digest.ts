@@ -46,6 +46,7 @@ const KINDS = {
   "identify origin": 47,
   "set time": 48,
   "mark time": 49,
+  "set budget": 50,
 } as const satisfies Record<Operation["kind"], number>;
 
 /**

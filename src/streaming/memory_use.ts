@@ -2,6 +2,8 @@
 import type { StateMemory } from "../protocol/memory_budget.ts";
 import { tokenCount } from "../protocol/subjects/subjects.ts";
 import { type Context, isFull, PENDING_UNLIMITED, type State, type Stream } from "./core/mod.ts";
+import type { SetBudget } from "../protocol/operations/operations.ts";
+import type { Outcome } from "../protocol/operations/outcomes.ts";
 
 /** In bytes. Each includes what the server and the store keep for it. */
 export const MEMORY_OF = {
@@ -75,4 +77,10 @@ export function limitPending(context: Context, more: number): void {
       if (consumer !== undefined) context.askDispatch(consumer);
     }
   }
+}
+
+export function setBudget({ state }: Context, { node, capacity }: SetBudget): Outcome {
+  if (capacity === 0) state.budgets.delete(node);
+  else state.budgets.set(node, capacity);
+  return { kind: "done" };
 }

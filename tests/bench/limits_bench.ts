@@ -43,13 +43,16 @@ async function prepared(site: Site, items: readonly Item[]): Promise<Map<Item, n
   return new Map(items.map((item) => [item, 0]));
 }
 
+async function causeSnapshots(site: Site): Promise<void> {
+  const overwrite = () => site.nats.request(keyOf(0), LARGE_VALUE, { timeout: 30_000 });
+  for (let i = 0; i < OVERWRITES; i++) await site.until(async () => "seq" in (await overwrite()).json<object>());
+}
+
 /** A node that has almost all of the state replaces it by a snapshot. */
 async function catchUp(site: Site): Promise<void> {
   site.stage = "catching up";
   await site.kill(2);
-  const overwrite = () => site.nats.request(keyOf(0), LARGE_VALUE, { timeout: 30_000 });
-  await site.until(async () => "seq" in (await overwrite()).json<object>());
-  for (let i = 0; i < OVERWRITES; i++) await overwrite();
+  await causeSnapshots(site);
   const applied = await site.metric(APPLIED);
   await site.start();
   await site.until(async () => await site.metric(APPLIED, 2) >= applied);
@@ -79,24 +82,29 @@ async function capacityOf(site: Site, items: readonly Item[]): Promise<string> {
   return `${items.length === 1 ? counts.get(first!)!.toLocaleString("en-US") : "refused"} (peak ${site.peak | 0} MB)`;
 }
 
-/** A standalone server fills half as much memory again with keys, and then starts with its own limit. */
+/** The servers fill half as much memory again with keys, and then all start with their own limit. */
 async function afterLowering(site: Site): Promise<string> {
   const { deployment } = site;
   const keys = ITEMS.filter(({ name }) => name === "keys");
   site.deployment = { ...deployment, megabytes: 1.5 * deployment.megabytes };
   const counts = await prepared(site, keys);
   await grow(site, counts);
+  if (deployment.nodes > 1) await causeSnapshots(site);
   await site.kill();
-  Object.assign(site, { deployment, peak: 0, stage: "starting with less memory" });
+  Object.assign(site, { deployment, peak: 0, stage: `starting with less memory and ${[...counts.values()]} keys` });
   await site.start();
   const { error } = (await site.nats.request("$JS.API.STREAM.INFO.keys", "", { timeout: 60_000 })).json<
     { error?: object }
   >();
-  if (error === undefined) throw new Error("the stream is not offline");
+  if (error === undefined && deployment.nodes === 1) throw new Error("the stream is not offline");
+  if (deployment.nodes > 1) {
+    site.stage = `overwriting with less memory, after a peak of ${site.peak | 0} MB`;
+    await causeSnapshots(site);
+  }
   for (const item of keys) {
     if (!await item.free(site) || !await item.add(site, 0)) throw new Error("a purge makes no room");
   }
-  return `${[...counts.values()]} keys were offline (peak ${site.peak | 0} MB)`;
+  return `${[...counts.values()]} keys were purged (peak ${site.peak | 0} MB)`;
 }
 
 async function estimateOf(site: Site, [item]: readonly Item[]): Promise<string> {
@@ -131,7 +139,6 @@ for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
     const [nodes, megabytes] = SIZES[size];
     const deployment: Deployment = { nodes, megabytes, isSecure: transport === "tls" };
     for (const name of chosen([...ITEMS.map(({ name }) => name), ...isEstimating ? [] : ["together", "lowered"]])) {
-      if (name === "lowered" && nodes > 1) continue;
       const site = new Site(deployment);
       const run = (isEstimating ? estimateOf : name === "lowered" ? afterLowering : capacityOf)(
         site,

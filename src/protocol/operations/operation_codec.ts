@@ -64,6 +64,7 @@ const KINDS = [
   "identify origin",
   "set time",
   "mark time",
+  "set budget",
 ] as const satisfies readonly Operation["kind"][];
 /** A publish with preconditions. It has its own kind so that older releases do not apply it unconditionally. */
 const CONDITIONAL_PUBLISH = 32;
@@ -173,6 +174,7 @@ const BODIES: Record<Exclude<Operation["kind"], "publish">, Declared<any>> = {
   "delete consumer": message({ channel: string(1), consumer: string(2) }),
   "delete message": MessageBody,
   "correct time": message({ channel: string(1), time: int64(2) }),
+  "set budget": message({ node: string(1), capacity: uint64(2) }),
   "set time": message({ record: string(1) }),
   "mark time": message({ channel: string(1), offset: int64(2), at: int64(3), closes: bool(4) }),
   "remove messages": message({ channel: string(1), incarnation: uint64(2), removed: packed(3), exhausted: packed(4) }),

@@ -46,6 +46,7 @@ const operations: Operation[] = [
   { ...publishOf(2), conditional: true, idCutoff: -5n } as Operation,
   { ...publishOf(1), idCutoff: 1_800_000_000_000_000_000n } as Operation,
   { kind: "correct time", channel: "foo", time: 1_800_000_000_000_000_000n },
+  { kind: "set budget", node: "a", capacity: 2 ** 40 },
   { kind: "set time", record: "5 0 0 0   a " },
   { kind: "mark time", channel: "foo", offset: -1_800_000_000_000_000_000n, at: 5n, closes: true },
   {

@@ -350,6 +350,14 @@ export interface MarkTime {
   readonly closes: boolean;
 }
 
+/** Records the memory budget of a cluster's member. Needs `Feature.recordedBudgets`. */
+export interface SetBudget {
+  readonly kind: "set budget";
+  readonly node: string;
+  /** In bytes; 0 removes the record. */
+  readonly capacity: number;
+}
+
 export type Operation =
   | Connect
   | Disconnect
@@ -374,6 +382,7 @@ export type Operation =
   | MarkRestore
   | LoadOperation
   | CorrectTime
+  | SetBudget
   | SetTime
   | MarkTime;
 

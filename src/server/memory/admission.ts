@@ -7,13 +7,15 @@
  * - Far from the limit, an admission is one subtraction.
  */
 import type { Clock } from "../../ports/clock.ts";
-import { type Journal, NotCommitted } from "../../ports/journal.ts";
+import { NotCommitted } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { assert } from "../../protocol/assert.ts";
 import {
   emptyStateMemory,
+  INDEX_ITEMS,
   type MemoryBudget,
   type MemoryReport,
+  NODE_COPIES,
   roomForState,
   SHORT_SHARE,
   type StateClass,
@@ -21,9 +23,8 @@ import {
 } from "../../protocol/memory_budget.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { countMemory, type Machine, MEMORY_OF } from "../../streaming/mod.ts";
+import { memberBudgets, type Members } from "./member_budgets.ts";
 
-/** A node holds an index up to three times: its own, that of a snapshot that it installs, and the snapshot's bytes. */
-const NODE_COPIES = 2;
 /** The state is counted again when this share of the budget has been admitted. */
 const DEBIT_SHARE = 1 / 32;
 /** The age up to which a count serves for a refusal, for a client, and for monitoring. */
@@ -39,7 +40,7 @@ export class NoMemory extends NotCommitted {
 export interface AdmissionDependencies {
   readonly budget: MemoryBudget;
   readonly machine: Pick<Machine, "state" | "leading" | "limitPending" | "takeEffects">;
-  readonly journal: Pick<Journal, "memberMemory">;
+  readonly journal: Members;
   readonly outbound: { perform(effects: ReturnType<Machine["takeEffects"]>): void };
   readonly clock: Clock;
   readonly clustered: boolean;
@@ -72,7 +73,7 @@ export class MemoryAdmission {
     this.holdsMessages = deps.holdsMessages === true;
     this.#copies = deps.clustered ? NODE_COPIES : 1;
     this.#credit = deps.budget.capacity === Infinity ? Infinity : 0;
-    deps.budget.refresh = () => this.count(CLIENT_AGE);
+    deps.budget.refresh = (age = CLIENT_AGE) => this.count(age);
   }
 
   /** Adds a part of the server whose memory the machine does not know. */
@@ -159,9 +160,9 @@ export class MemoryAdmission {
     const sums = emptyStateMemory();
     countMemory(machine.state, sums);
     for (const counter of this.#counters) counter(sums);
-    for (const item of ["indexes", "message_ids", "schedules"] as const) sums[item] *= this.#copies;
+    for (const item of INDEX_ITEMS) sums[item] *= this.#copies;
     budget.setState(sums);
-    this.#members = journal.memberMemory?.() ?? this.#members;
+    this.#members = memberBudgets(journal, machine.state);
     this.#countedAt = now;
     this.#debit = 0;
     this.#credit = Math.min(this.#leastRoom("addition")[0] / 2, DEBIT_SHARE * budget.capacity);

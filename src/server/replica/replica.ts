@@ -5,7 +5,7 @@
 import type { ClusterClock, TimeReport } from "../../ports/clock.ts";
 import type { HealthProblems, Lack, MessageSource, Replica as ReplicaPort } from "../../ports/journal.ts";
 import type { InheritedState } from "../../ports/predecessor.ts";
-import type { Corruption, MessageVisitor, SpaceReserve } from "../../ports/store.ts";
+import { type Corruption, type MessageVisitor, type SpaceReserve, StoreFailed } from "../../ports/store.ts";
 import type { DeliveryFact, Operation } from "../../protocol/operations/operations.ts";
 import type { ResolvedLimits } from "../../protocol/limits.ts";
 import type { Outcome } from "../../protocol/operations/outcomes.ts";
@@ -29,7 +29,11 @@ import { restoreMessages } from "./snapshots/restore.ts";
 import { StreamCompactor } from "./stream_compactor.ts";
 import { Feature, OPERATIONS_VERSION } from "../../protocol/features.ts";
 import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";
-import type { MemoryReport } from "../../protocol/memory_budget.ts";
+import type { MemoryBudget } from "../../protocol/memory_budget.ts";
+
+const NO_MEMORY_FOR_SNAPSHOT =
+  "insufficient memory: this node holds more than its budget, and its log grows meanwhile; " +
+  "purge or delete streams, or give it more memory";
 
 interface Health {
   readonly present: HealthProblems;
@@ -66,7 +70,7 @@ export class Replica implements ReplicaPort {
   readonly #compactor: StreamCompactor;
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Corruption[];
-  readonly memory: MemoryReport | undefined;
+  readonly memory: MemoryBudget | undefined;
   readonly #health: Health | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly #unverified = new Set<string>();
@@ -90,7 +94,7 @@ export class Replica implements ReplicaPort {
       damages?: readonly Corruption[] | undefined;
       /** This server's current health problems. */
       health?: Health;
-      memory?: MemoryReport;
+      memory?: MemoryBudget;
       /** The configured limits, applied to an inherited state. The default is no limits. */
       limits?: ResolvedLimits;
     },
@@ -229,9 +233,11 @@ export class Replica implements ReplicaPort {
 
   /**
    * A leader's snapshot includes deliveries that it has not reported, so it reports them first. Otherwise a later ack
-   * could cancel out its unreported delivery, and the other nodes would learn of neither.
+   * could cancel out its unreported delivery, and the other nodes would learn of neither. Throws StoreFailed if the copy
+   * would exhaust the memory: a node that is killed here would be killed at the same point of every later start.
    */
   snapshot(): Awaitable<Uint8Array> {
+    if (this.memory?.admitsSnapshot() === false) throw new StoreFailed("refused", NO_MEMORY_FOR_SNAPSHOT);
     this.#outbound.reportNow();
     const firstOf = (name: string) =>
       Math.min(this.#recorder.channels.get(name)?.messages.first ?? 0, (this.#lastOf(name) ?? 0) + 1);

@@ -282,6 +282,8 @@ export interface State {
   limits: ResolvedLimits;
   /** `undefined` until the first `set time`. */
   time: TimeRecord | undefined;
+  /** The memory budgets of a cluster's members in bytes, by node id. */
+  readonly budgets: Map<string, number>;
   /** Hash over everything applied so far, see `digest.ts`; 0 when unknown. */
   digest: number;
 }
@@ -301,6 +303,7 @@ export function emptyState(limits: ResolvedLimits = DEFAULT_LIMITS): State {
     usage: { file: 0, memory: 0 },
     limits,
     time: undefined,
+    budgets: new Map(),
     digest: 1,
   };
 }

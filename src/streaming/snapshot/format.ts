@@ -131,6 +131,7 @@ export const StateSnapshot = message({
   recent: repeated(8, RecentSnapshot),
   /** An encoded `TimeRecord`, or empty. */
   time: string(9),
+  budgets: repeated(10, message({ node: string(1), capacity: uint64(2) })),
   padding: bytes(15),
 });
 /** A decoded snapshot. */

@@ -30,6 +30,7 @@ export function* stateOf(decoded: StateSnapshot): Steps<State> {
     yield* restoreChannel(fresh, channel);
     yield;
   }
+  for (const { node, capacity } of decoded.budgets) fresh.budgets.set(node, capacity);
   fresh.time = decodeTimeRecord(decoded.time);
   fresh.digest = decoded.digestScheme === DIGEST_SCHEME ? decoded.digest : UNKNOWN_DIGEST;
   return fresh;
@@ -42,6 +43,7 @@ export function replaceState(state: State, fresh: State): void {
   state.usage = fresh.usage;
   state.time = fresh.time;
   state.digest = fresh.digest;
+  replace(state.budgets, fresh.budgets);
   replace(state.clients, fresh.clients);
   replace(state.clientsByConnId, fresh.clientsByConnId);
   replace(state.channels, fresh.channels);

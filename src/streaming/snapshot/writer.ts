@@ -47,6 +47,7 @@ export class SnapshotWriter {
       maxChannels,
       limits: channels.map(limitsWritten),
       recent: recent.map(recentSnapshot),
+      budgets: [...state.budgets].map(([node, capacity]) => ({ node, capacity })),
     };
     this.#pieces.push(StateSnapshot.encode(head));
     this.#clients = [...state.clients.values()];

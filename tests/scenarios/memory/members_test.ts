@@ -1,0 +1,86 @@
+/** A cluster whose members have different or lowered memory limits. */
+import assert from "node:assert/strict";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { BUCKET, client, create, fillKeys, keyOf, LARGE, MB, put, SMALL } from "./support.ts";
+import "../../../src/server/admin/mod.ts";
+
+const CLUSTER = { ...LARGE, nodes: 3 } as const;
+
+/** Restarts the nodes together with this limit. */
+async function restart(site: MqttSite, nodes: readonly SiteNode[], { memory }: { memory: number }): Promise<void> {
+  site.options = { ...site.options, memory };
+  for (const node of nodes) node.onDisk = (files) => Object.assign(files, { capacity: 256 * MB, reportsSpace: true });
+  await Promise.all(nodes.map((node) => node.restart()));
+  await site.sleep(6_000);
+}
+
+for (const end of ["returns with more memory", "is removed"]) {
+  siteTest(`a new leader keeps to the budget of a member that is down, until it ${end}`, CLUSTER, async (site) => {
+    await restart(site, site.nodes, SMALL);
+    const [small, others] = [site.leader!, site.followers];
+    await create(await client(small), "K", BUCKET);
+    await site.sleep(2_000);
+    small.kill();
+    await restart(site, others, LARGE);
+    const nats = await client(site.leader!);
+    const count = await fillKeys(nats, new RegExp(`node "${small.name}"`));
+    assert.ok(count > 120 && count < 145, `${count} keys`);
+    if (end === "is removed") {
+      site.awaitsImports = true;
+      await nats.publish("_STAN.admin.test-cluster.cluster.remove", JSON.stringify({ node: small.name }), {
+        reply: "r",
+      });
+      await site.sleep(6_000);
+    } else {
+      await restart(site, [small], LARGE);
+      small.kill();
+      await restart(site, others, LARGE);
+    }
+    assert.equal((await put(await client(site.leader!), keyOf(count))).error, undefined);
+  });
+}
+
+siteTest(
+  "nodes with a lower limit start with all keys, and postpone new keys and snapshots until a purge",
+  CLUSTER,
+  async (site) => {
+    let nats = await client(site.leader!);
+    await create(nats, "K", BUCKET);
+    for (let i = 0; i < 300; i++) await put(nats, keyOf(i));
+    // The process's size is unknown here, so the limit must be below that of the index alone.
+    await restart(site, site.nodes, { memory: 8 * MB });
+    nats = await client(site.leader!);
+    const { log } = site.leader!;
+    while (log.count(/took snapshot|Unable to take a snapshot: insufficient memory/) === 0) {
+      assert.equal((await put(nats, keyOf(0), "", "x".repeat(900_000))).error, undefined);
+    }
+    assert.equal(log.count(/took snapshot/), 0);
+    assert.equal((await put(nats, keyOf(300))).error?.err_code, 10023);
+    assert.equal((await nats.api("STREAM.PURGE.K")).purged, 300);
+    assert.equal((await put(nats, keyOf(300))).error, undefined);
+    await site.sleep(5_000);
+    assert.equal(log.count(/took snapshot/), 1);
+  },
+);
+
+siteTest(
+  "after a large purge, neither a start nor a member that was down loads the purged keys",
+  CLUSTER,
+  async (site) => {
+    const [leader, down, other] = [site.leader!, site.followers[0]!, site.followers[1]!];
+    const snapshots = () => [leader, other].map(({ log }) => log.count(/took snapshot/));
+    const nats = await client(leader);
+    await create(nats, "K", BUCKET);
+    down.kill();
+    for (const [keys, expected] of [[20, 0], [300, 1], [20, 1]] as const) {
+      for (let i = 0; i < keys; i++) await put(nats, keyOf(i));
+      await site.sleep(7_000);
+      await nats.api("STREAM.PURGE.K");
+      await site.sleep(7_000);
+      assert.deepEqual(snapshots(), [expected, expected]);
+    }
+    await down.restart();
+    await site.sleep(5_000);
+    assert.equal(down.log.count(/installed snapshot/), 1);
+  },
+);
