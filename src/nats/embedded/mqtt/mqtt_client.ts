@@ -12,11 +12,13 @@ import {
   Reason,
   type Reply,
 } from "../../../protocol/mqtt/mod.ts";
+import type { Millis } from "../../../protocol/units.ts";
 import type { ClientHost } from "../clients/mod.ts";
 import type { Admission } from "../security/mod.ts";
 import { type BufferSizes, CLIENT_BUFFERS } from "../sessions/mod.ts";
 import { BrokerRequests, type RequestOwner } from "./broker_requests.ts";
 import { connackProperties, connectRefusal, keepAliveOf, sessionExpiryOf } from "./connect.ts";
+import type { ConnectQueue } from "./connect_queue.ts";
 import { Deliveries, pacedBytesOf } from "./deliveries.ts";
 import type { Established } from "./established.ts";
 import { Filters } from "./filters.ts";
@@ -30,9 +32,16 @@ import type { Uplink } from "./uplink.ts";
 const WINDOW_BYTES = 4 * 1024 * 1024;
 /** Many devices never send a larger packet. */
 const BUFFERS: BufferSizes = { ...CLIENT_BUFFERS, first: 256 };
+/** The longest wait for a turn at the broker. Most clients give up earlier, and another login would cost more. */
+const QUEUE_TIMEOUT: Millis = 60_000;
 const TAKEN_OVER = "another connection has the same client id";
 
-export type ClientPort = Established["port"] & { readonly uplink: Uplink; readonly logins: Logins; uniqueId(): string };
+export type ClientPort = Established["port"] & {
+  readonly uplink: Uplink;
+  readonly logins: Logins;
+  readonly connects: ConnectQueue;
+  uniqueId(): string;
+};
 
 interface Handlers {
   readonly requests: BrokerRequests;
@@ -124,6 +133,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.#stopWaiting?.();
     this.#handlers?.deliveries.stop();
     this.#handlers?.requests.close(true);
+    this.#port.connects.leave(this.account.name, this);
   }
 
   #connect(packet: ConnectPacket): void {
@@ -134,7 +144,6 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     if (this.isSurplus) return this.fail("maximum connections exceeded", "Maximum Connections Exceeded");
     const refusal = connectRefusal(packet, this.#port.options);
     if (refusal !== undefined) return this.disconnect(refusal);
-    // The packet's views stay valid, because nothing is read before the reply.
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#stopWaiting = resolve;
     this.waitFor(promise);
@@ -142,8 +151,15 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       if (this.closed) return;
       if (admission === undefined) return this.refuse();
       this.enter(admission);
-      if (!this.closed) this.#claimSession(packet, storedLoginOf(admission, this.connection));
+      if (!this.closed) this.#awaitTurn(packet, storedLoginOf(admission, this.connection));
     });
+  }
+
+  #awaitTurn(packet: ConnectPacket, login: string): void {
+    if (!this.#port.connects.enter(this.account.name, this, () => this.#claimSession(packet, login))) return;
+    this.expectBroker(QUEUE_TIMEOUT);
+    this.#stopWaiting?.();
+    this.heldInput = new Promise((resolve) => this.#stopWaiting = resolve);
   }
 
   #claimSession(packet: ConnectPacket, login: string): void {
@@ -192,12 +208,13 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.write(encodeConnack(packet.version, reason, filters !== undefined, properties));
     this.isAccepted = true;
     this.#stopWaiting?.();
-    this.#stopWaiting = undefined;
+    this.#stopWaiting = this.heldInput = undefined;
     if (this.#handlers !== undefined) this.#handlers.deliveries.isResumed = filters !== undefined;
     this.#handlers?.filters.resumed(filters ?? []);
     this.#checkWill();
     this.expectPackets(keepAliveOf(packet, options));
     this.server.clientAdmitted(this);
+    this.#port.connects.leave(this.account.name, this);
   }
 
   /** The connection stays open until the broker has recorded the close, for a client that waits for that. */

@@ -18,6 +18,7 @@ import type { MqttOptions } from "../mqtt_options.ts";
 import type { Authenticator, ConnectionType, Credentials } from "../security/mod.ts";
 import { secure } from "../listeners/tls_handshake.ts";
 import { BrokerLinks } from "./broker_links.ts";
+import { ConnectQueue } from "./connect_queue.ts";
 import { Logins } from "./logins.ts";
 import { type ClientPort, MqttClient } from "./mqtt_client.ts";
 import { Names } from "./names.ts";
@@ -50,6 +51,7 @@ export interface MqttPortDependencies {
 export class MqttPort implements MqttHost, ClientPort {
   readonly acceptor: ClientAcceptor;
   readonly names = new Names();
+  readonly connects = new ConnectQueue();
   readonly uplink: Uplink;
   dropped = 0;
   logins: Logins;

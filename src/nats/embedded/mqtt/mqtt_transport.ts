@@ -36,7 +36,7 @@ const PASSING: ReadonlySet<number> = new Set([Reason.busy, Reason.shuttingDown])
 const SHARED_REASONS: ReadonlyMap<string, number> = new Map([
   ["Authentication Timeout", Reason.busy],
   ["Maximum Connections Exceeded", Reason.busy],
-  ["Maximum Account Connections Exceeded", Reason.quotaExceeded],
+  ["Maximum Account Connections Exceeded", Reason.busy],
   ["Maximum Subscriptions Exceeded", Reason.quotaExceeded],
 ]);
 
@@ -59,6 +59,8 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
   protected isAccepted = false;
   /** The largest packet that the client takes. */
   protected maxPacketSize = Infinity;
+  /** While set, the connection is read only to notice its close. Input waits for the promise. */
+  protected heldInput: Promise<void> | undefined;
   #wanted = 0;
   #isParsing = false;
   /** For CONNECT, then for the broker's reply, and then for each next packet. */
@@ -168,8 +170,8 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
   }
 
   /** Closes the connection unless {@link expectPackets} is called in time. */
-  protected expectBroker(): void {
-    this.#expectWithin(NODE_TIMEOUT);
+  protected expectBroker(within: Millis = NODE_TIMEOUT): void {
+    this.#expectWithin(within);
   }
 
   /** Closes the connection after one and a half intervals without input. */
@@ -191,6 +193,7 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
   protected override parse(bytes: Uint8Array, from: number, to: number): number {
     const learnVersion = (version: Version) => this.version ??= version;
     let at = from;
+    if (this.heldInput !== undefined && from < to) this.waitFor(this.heldInput);
     this.#isParsing = true;
     try {
       while (this.isReady) {
@@ -202,7 +205,11 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
         }
         if (length === 0 || at + length > to) break;
         this.#wanted = 0;
-        this.handle(decodePacket(bytes, at, at += length, this.version ?? 4, learnVersion));
+        // A CONNECT may outlast the next read.
+        const source = this.connected ? bytes : new Uint8Array(bytes.subarray(at, at + length));
+        const start = this.connected ? at : 0;
+        at += length;
+        this.handle(decodePacket(source, start, start + length, this.version ?? 4, learnVersion));
       }
     } catch (error) {
       if (!(error instanceof BadPacket)) throw error;
