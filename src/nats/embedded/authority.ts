@@ -19,6 +19,7 @@ import {
   type Authenticator,
   Authorization,
   type ConnectionType,
+  HashQueue,
   ProxyAuthorization,
   type ServerKey,
 } from "./security/mod.ts";
@@ -51,6 +52,7 @@ export class Authority {
   readonly #deps: AuthorityDependencies;
   readonly #setup: AccountSetup;
   readonly #callouts: Callouts;
+  readonly #hashes: HashQueue | undefined;
   /** Set in operator mode only. */
   readonly #claims: ClaimedAccounts | undefined;
   readonly #loader: AccountLoader | undefined;
@@ -60,6 +62,7 @@ export class Authority {
   constructor(server: ServerComponent & SystemHost, deps: AuthorityDependencies) {
     this.#server = server;
     this.#deps = deps;
+    this.#hashes = deps.passwords && new HashQueue(deps.passwords, server.clock);
     this.#callouts = new Callouts(server, deps.key, ({ account, attempt, peer, user }, reason) => {
       const { id, name, lang, version: ver, kind, type } = peer;
       const client = { host: attempt.address, id, acc: account.name, user, name, lang, ver, kind, client_type: type };
@@ -111,7 +114,7 @@ export class Authority {
     account: string | undefined,
   ): Authenticator {
     const { clock, options: { authorization } } = this.#server;
-    const { accounts, buses, passwords } = this.#deps;
+    const { accounts, buses } = this.#deps;
     if (this.#claims !== undefined) {
       return new this.#operatorMode.JwtAuthorization({
         ...{ clock, accounts: this.#claims, connectionType, reserved: authorization?.reserved },
@@ -121,7 +124,7 @@ export class Authority {
       });
     }
     const local = new Authorization(options.authorization ?? {}, {
-      ...{ clock, passwords },
+      ...{ clock, passwords: this.#hashes },
       account: (name) => accounts.get(name ?? account),
       mapCertificates: options.tls?.verifyAndMap === true,
       isOwn: (user) => user !== "" && user === buses.own.user,

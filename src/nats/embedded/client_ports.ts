@@ -131,6 +131,11 @@ export class ClientPorts implements ClientLogin {
       peer: { id, kind: "Client", type, mqttClientId, name, lang, version, protocol, tls: connection.tls },
       matchedHash: client.matchedHash,
       explain: (reason) => client.refusalReason = reason,
+      postpone: (reason) => {
+        // After a reload, an unchecked password must not keep the right to a will.
+        client.revoked();
+        client.evict(`login postponed: ${reason}`, "Authentication Timeout");
+      },
     });
   }
 

@@ -52,7 +52,7 @@ interface Served {
   readonly since: Millis;
   readonly peers: Set<Peer>;
   /** The last failure of its predecessors, and the time since which none has been recovered. */
-  outage?: { readonly since: Millis; readonly cause: string };
+  outage?: { readonly since: Millis; readonly cause: string; readonly mayPass: boolean };
   /** Set for a while after a bug: the connections with requests since, one of which may repeat the cause. */
   suspects?: { readonly peers: Set<Peer>; until: Millis } | undefined;
 }
@@ -232,14 +232,15 @@ export class Broker implements MqttInspector {
     // A full disk has refused the account's first stream, so there is no session. The next client tries again.
     const hasStream = this.#deps.machine.state.accounts.get(key)?.streams.has(STREAM_NAME) === true;
     if (isUncommitted && error.code === "store" && !hasStream) {
-      for (const peer of [...peers]) evict(peer, Reason.quotaExceeded, cause);
+      for (const peer of [...peers]) evict(peer, Reason.busy, cause);
       return this.#drop(account);
     }
     // A node repeats its requests to the next broker until it has a reply.
     for (const peer of isBug ? suspects?.peers ?? [] : []) evict(peer, Reason.unavailable, REPEATED_FAILURE);
     this.#drop(account, () => {
       const successor = this.#open(account, delay, isUncommitted && !mayYetCommit(error));
-      successor.outage = { since: broker.isRecovered ? now : outage?.since ?? now, cause };
+      const mayPass = isUncommitted || error instanceof StoreFailed;
+      successor.outage = { since: broker.isRecovered ? now : outage?.since ?? now, cause, mayPass };
       if (isBug) successor.suspects = { peers: new Set(), until: now + delay + REPEAT_TIME };
     });
   }
@@ -273,14 +274,15 @@ export class Broker implements MqttInspector {
 
   #addPeer(link: NodeLink, claim: Extract<NodeRequest, { kind: "connect" | "attach" }>): void {
     const { account: name, connection } = claim;
-    const refuse = (text: string) => link.send({ kind: "evicted", connection, reason: Reason.unavailable, text });
+    const refuse = (text: string, mayPass = false) =>
+      link.send({ kind: "evicted", connection, reason: mayPass ? Reason.busy : Reason.unavailable, text });
     if (!this.#isEnabled(name)) {
       return refuse(`account ${JSON.stringify(name)} has no JetStream, which MQTT needs: enable it in the account`);
     }
     const account = this.#accounts.get(name) ?? this.#open(name, 0, false);
     // A node keeps each connection until its close is recorded, so those that have timed out would accumulate.
     const cause = claim.kind === "connect" ? this.#outageOf(account) : undefined;
-    if (cause !== undefined) return refuse(cause);
+    if (cause !== undefined) return refuse(cause, account.outage?.mayPass);
     const peer = new Peer(link, connection, claim, this.#trafficOf(name));
     account.peers.add(peer);
     this.#links.get(link)?.set(connection, { peer, account });

@@ -1,5 +1,5 @@
 /** Decides whether the account's limits admit a CONNECT, and counts what its sessions hold. */
-import type { ConnectRequest, MqttMessage } from "../../protocol/mqtt/mod.ts";
+import { type ConnectRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
 import { refusalOfMemory } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { RECORD_BYTES, recordSizeOf } from "./records.ts";
@@ -13,6 +13,11 @@ export interface Admitted {
   readonly isAboveLimit: boolean;
 }
 
+interface Refused {
+  readonly reason: number;
+  readonly text: string;
+}
+
 export class SessionAdmission {
   readonly #parts: AccountParts;
   readonly #counted = new Map<Session, { readonly memory: number; readonly excess: number }>();
@@ -24,31 +29,35 @@ export class SessionAdmission {
   }
 
   /**
-   * Returns a text for a refusal. `resumed` is the session that the client continues, and `replaced` any that it has.
+   * `resumed` is the session that the client continues, and `replaced` any that it has.
    * Clients must connect to free space, so the reserve admits all but a further session that outlives its connection.
    */
-  decide(request: ConnectRequest, resumed: Session | undefined, replaced: Session | undefined): Admitted | string {
+  decide(request: ConnectRequest, resumed: Session | undefined, replaced: Session | undefined): Admitted | Refused {
     const { log, host: { limits: { maxSessions } } } = this.#parts;
     const { clientId, message, expiry, login = "" } = request;
     if (replaced === undefined && this.#counted.size >= maxSessions) {
-      return `the account has ${maxSessions} sessions: let some expire, or raise max_sessions`;
+      const text = `the account has ${maxSessions} sessions: let some expire, or raise max_sessions`;
+      return { reason: Reason.quotaExceeded, text };
     }
+    const addsSession = replaced === undefined && expiry > 0;
+    // A lack of memory or disk space passes, and must not be final for a client that may have been connected before.
+    const lack = addsSession ? Reason.quotaExceeded : Reason.busy;
     const freed = replaced && this.#counted.get(replaced);
     const growth = memoryOf(clientId + login, message) - (freed?.memory ?? 0);
     // A small will at most doubles what a session takes, and must not keep a client from its queue.
     const isSmall = resumed !== undefined && memoryOf("", message) <= 2 * SESSION_MEMORY;
     const lacksMemory = isSmall ? undefined : refusalOfMemory(this.#parts, growth, expiry > 0);
-    if (lacksMemory !== undefined) return lacksMemory;
+    if (lacksMemory !== undefined) return { reason: lack, text: lacksMemory };
     const size = storageOf(clientId, login, message, resumed === undefined);
     const refusal = log.refusalToGrow(size);
     if (refusal === undefined || (size === 0 && log.hasHeadroom)) return { isAboveLimit: false };
     // Half of the reserve is left for the clients that have a queue to drain.
     const reserve = log.reserveBytes / (resumed !== undefined && resumed.queue.count > 0 ? 1 : 2);
-    const addsSession = replaced === undefined && expiry > 0;
     // A full disk admits only a client that can free the queue of its session.
     const hasSpace = log.isWritable || (replaced !== undefined && log.hasHeadroom);
     const mayExceed = hasSpace && !addsSession && this.#excess - (freed?.excess ?? 0) < reserve;
-    return mayExceed ? { isAboveLimit: true } : refusal;
+    if (mayExceed) return { isAboveLimit: true };
+    return { reason: log.isWritable ? Reason.quotaExceeded : lack, text: refusal };
   }
 
   /** Called after a session has begun or ended, or its will has changed. */

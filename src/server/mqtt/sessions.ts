@@ -52,7 +52,7 @@ export class Sessions {
     const now = present === undefined ? 0 : this.#nowOf(present);
     const ends = present === undefined || request.cleanStart || endOf(present) <= now;
     const admitted = this.#admission.decide(request, ends ? undefined : present, present);
-    if (typeof admitted === "string") return peer.reply(request.number, [Reason.quotaExceeded], admitted);
+    if ("reason" in admitted) return peer.reply(request.number, [admitted.reason], admitted.text);
     if (present === undefined) return this.#open(peer, request, undefined, admitted);
     if (ends || willTimeOf(present) <= now) this.#publishWill(present);
     if (!ends) return this.#open(peer, request, present, admitted);

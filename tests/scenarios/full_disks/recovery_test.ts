@@ -123,6 +123,7 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
       assert.equal((await site.leader!.tryConnect(id, PERSISTENT)).connack.reasonCode, 0x97);
     }
     for (const line of [/is not stored/, / - the store has no space/]) assert.equal(site.leader!.log.count(line), 1);
+    await site.leader!.connectInVain("visitor");
     const will = { topic: "gone", payload: Buffer.from("sub"), qos: 1, retain: false };
     const second = await site.connect("sub", { ...PERSISTENT, will });
     assert.deepEqual(await second.subscribe("a", 2), [2]);
@@ -130,7 +131,7 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
     await user.soon("resuming", async () => await camera.publish("a", PAYLOAD.toString(), 1) === 0);
   });
 
-  diskTest(`the first MQTT clients are refused at once on a full disk, ${where}`, sizes, async (user) => {
+  diskTest(`the first MQTT clients are disconnected at once on a full disk, ${where}`, sizes, async (user) => {
     const { site } = user;
     await user.createStream("S");
     await user.fillStream("S");
@@ -138,11 +139,11 @@ for (const sizes of [[DISK], [DISK, DISK, DISK]]) {
     await site.sleep(1_000);
     const start = site.clock.now();
     for (const node of [...site.nodes, site.leader!]) {
-      assert.equal((await node.tryConnect("first")).connack.reasonCode, 0x97);
+      await node.connectInVain("first");
     }
     assert.ok(site.clock.now() - start < 1_000);
     await user.api("STREAM.PURGE.S");
-    await user.soon("connecting", async () => (await site.leader!.tryConnect("first")).connack.reasonCode === 0);
+    await user.soon("connecting", () => site.leader!.connect("first").then(() => true, () => false));
   });
 }
 

@@ -171,6 +171,7 @@ siteTest("the wills of absent clients have a memory limit", SMALL_SERVER, async 
   let count = 0;
   for (let client; (client = await attempt(site, `${count}`, large)).connack.reasonCode === 0; count++) client.drop();
   assert.ok(count > 100 && count < 130, `${count} wills`);
+  await site.leader!.connectInVain("clean", { will: large.will });
   await site.connect("0", large);
   await site.sleep(61_000);
   await site.connect("new", large);

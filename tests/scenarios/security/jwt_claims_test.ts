@@ -29,7 +29,7 @@ Deno.test("every claim has the effect that the table states, and the log explain
     const { actual, expected } = await tryClaims(server.address.port, "outcome");
     assert.deepEqual(actual, expected);
   }, { log });
-  assert.equal(log.count(/authentication error: Authorization callout response not received in time/), 1);
+  assert.equal(log.count(/login postponed: Authorization callout response not received in time/), 1);
   assert.equal(log.count(/"nats.src\[0\]" must be an address range such as 10.0.0.0\/8, not "10.0.0.0\/"/), 1);
   assert.equal(log.count(/it has 2 exports, and "limits.exports" allows 1/), 1);
 });

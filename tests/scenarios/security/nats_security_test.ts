@@ -4,7 +4,6 @@ import type { AuthorizationOptions, NatsServer } from "../../../src/nats/embedde
 import { Buffer } from "node:buffer";
 import { createUser, fromSeed } from "@nats-io/nkeys";
 import { hash } from "bcryptjs";
-import { Arrivals } from "../../support/arrivals.ts";
 import { quietConnect, RawNatsClient } from "../../support/nats/raw_nats_client.ts";
 import { eventually } from "../../support/deadline.ts";
 import { withEmbedded, withStillTime } from "../../support/nats/embedded_nats.ts";
@@ -119,13 +118,13 @@ Deno.test("security: bcrypt in all its prefixes; messages do not wait for it", a
 Deno.test("security: a queue of slow password checks causes no authentication timeout", async () => {
   const password = await hash("secret", 4);
   const clock = new StillClock();
-  const checks = new Arrivals<(isSame: boolean) => void>("password checks");
-  const passwords = { compare: () => new Promise<boolean>((resolve) => checks.push(resolve)), close() {} };
+  const checked = Promise.withResolvers<boolean>();
+  const passwords = { compare: () => checked.promise, close() {} };
   await withEmbedded({ authorization: { user: "a", password, timeout: 800 } }, async (server) => {
     const logins = Array.from({ length: 24 }, () => outcome(server, login({ user: "a", pass: "secret" })));
-    await checks.atLeast(24);
-    await clock.advance(60_000);
-    for (const finish of checks.all) finish(true);
+    await eventually(() => [...server.sessions.values()].filter((each) => each.login === "pending")[23], "all logins");
+    await clock.advance(9_000);
+    checked.resolve(true);
     assert.deepEqual(await Promise.all(logins), logins.map(() => ""));
   }, { clock, passwords });
 });

@@ -93,8 +93,8 @@ const ROWS: readonly Row[] = [
   // nats-server does not map what arrives in the same packet as CONNECT.
   ["mappings", { account: { mappings: { "of-ann": [{ subject: "a" }] } } }, "a; a", null],
   ["mappings that are invalid", { account: { mappings: { a: [{ subject: "b", weight: 101 }] } } }, REFUSED],
-  // nats-server waits for the callout service before it refuses.
-  ["authorization", { account: { authorization: { auth_users: [createUser().getPublicKey()] } } }, REFUSED, null],
+  // No callout service listens, so the connection is closed without an error. nats-server waits and then refuses.
+  ["authorization", { account: { authorization: { auth_users: [createUser().getPublicKey()] } } }, "", null],
   ["authorization.auth_users", { account: { authorization: { auth_users: [user.getPublicKey()] } } }, ALL],
   ["trace and cluster_traffic have no effect", { account: { trace: { dest: "t" }, cluster_traffic: "owner" } }, ALL],
 ];

@@ -16,7 +16,7 @@ import { type RequestFacts, requestJwt } from "./request.ts";
 import { type Expectation, userIn } from "./response.ts";
 import { setHeaders } from "../messages/header_lines.ts";
 
-/** The limit on connections that wait for a response. Further ones are refused. */
+/** The limit on connections that wait for a response. Further ones are closed. */
 const MAX_WAITING = 10_000;
 
 export type CalloutHost = Pick<
@@ -56,7 +56,9 @@ export class CalloutExchange {
 
   /** Returns the JWT that the service has issued for this request, or the reason to refuse the connection. */
   async ask(callout: Callout): Promise<Jwt | string> {
-    if (this.#inFlight >= this.#maxWaiting) return `${this.#maxWaiting} connections wait for the auth callout already`;
+    if (this.#inFlight >= this.#maxWaiting) {
+      return postponed(callout, `${this.#maxWaiting} connections wait for the auth callout already`);
+    }
     this.#inFlight++;
     try {
       return await this.#ask(callout);
@@ -79,7 +81,11 @@ export class CalloutExchange {
     const body = curve === undefined ? jwt : curve.pair.seal(jwt, xkey, this.#randomBytes(24));
     const response = await this.#send(account, body, curve?.publicKey, authTimeout);
     const where = `on account ${JSON.stringify(account.name)}`;
-    if (response === undefined) return `Authorization callout response not received in time ${where}`;
+    if (typeof response === "string") {
+      const reason = `Authorization callout response not received in time ${where}`;
+      // A service may refuse by silence, and NATS clients try once more. An MQTT client would not.
+      return response === "unheard" || callout.peer.type === "mqtt" ? postponed(callout, reason) : reason;
+    }
     if (response.length === 0) return `Auth callout violation: "no reason supplied" ${where}`;
     const isSealed = curve !== undefined && textOf(response, 0, Math.min(3, response.length)) !== "eyJ";
     const plain = isSealed ? opened(curve.pair, response, xkey) : response;
@@ -111,17 +117,23 @@ export class CalloutExchange {
   }
 
   /**
-   * Resolves with the first response. It waits even if no service listens: clients give up after repeated refusals, and
-   * after a restart they may connect before the service does.
+   * Resolves with the first response. It waits even if no service listens, so that the client does not use up its attempts
+   * after a restart, before the service has connected.
    */
-  #send(account: Account, body: Uint8Array, xkey: string | undefined, wait: Millis): Promise<Uint8Array | undefined> {
+  #send(
+    account: Account,
+    body: Uint8Array,
+    xkey: string | undefined,
+    wait: Millis,
+  ): Promise<Uint8Array | "silence" | "unheard"> {
     const { clock, delivery } = this.#host;
     const inbox = utf8(CALLOUT_INBOX + Buffer.from(this.#randomBytes(16)).toString("hex"));
     const plain = textMessage(CALLOUT_SUBJECT, textOf(body, 0, body.length));
     const request = readdressed(plain, latin1Bytes(CALLOUT_SUBJECT), latin1Bytes(inbox));
     if (xkey !== undefined) setHeaders(request, ["NATS/1.0", `Nats-Server-Xkey: ${xkey}`].map(utf8));
     return new Promise((resolve) => {
-      const end = (response?: Uint8Array): void => {
+      let isHeard = false;
+      const end = (response: Uint8Array | "silence" | "unheard" = "unheard"): void => {
         cancel();
         this.#waits.delete(end);
         account.remove(subscription);
@@ -133,10 +145,10 @@ export class CalloutExchange {
       };
       // Stream imports do not serve such a subscription, so no other account can respond through one.
       const subscription = new ImportSubscription({ deliver }, inbox, undefined);
-      const cancel = clock.wakeAt(clock.now() + wait, () => end());
+      const cancel = clock.wakeAt(clock.now() + wait, () => end(isHeard ? "silence" : "unheard"));
       this.#waits.add(end);
       account.add(subscription);
-      delivery.fromClient(account.name, account.cache.find(request.buffer, 0, request.subjectEnd), request);
+      isHeard = delivery.fromClient(account.name, account.cache.find(request.buffer, 0, request.subjectEnd), request);
     });
   }
 
@@ -149,6 +161,11 @@ export class CalloutExchange {
     this.#host.random.fill(bytes);
     return bytes;
   }
+}
+
+function postponed({ attempt }: Callout, reason: string): string {
+  attempt.postpone?.(reason);
+  return reason;
 }
 
 async function newCurveKey(): Promise<{ readonly pair: CurveKey; readonly publicKey: string }> {

@@ -46,6 +46,7 @@ export class ClaimedAccounts {
   /** The last JWT of each account that an operator has deleted since the start. */
   readonly #deleted = new Map<string, string>();
   #verifier: Verifier | undefined;
+  #isResolverDown = false;
 
   constructor(operators: OperatorOptions, host: ClaimedAccountsHost) {
     this.#operators = operators;
@@ -64,6 +65,11 @@ export class ClaimedAccounts {
 
   async verifier(): Promise<Verifier> {
     return this.#verifier ??= await loadVerifier();
+  }
+
+  /** Whether the last lookup has failed, so that an account that is not found may exist all the same. */
+  get isResolverDown(): boolean {
+    return this.#isResolverDown;
   }
 
   /** Returns an account that is already loaded. */
@@ -179,6 +185,7 @@ export class ClaimedAccounts {
     const { log } = this.#host;
     try {
       const text = await this.#operators.resolver.fetch(key);
+      this.#isResolverDown = false;
       if (text === undefined) return undefined;
       const account = await this.read(text);
       if (typeof account === "string") log.error(`Account [${key}]: ${account}`);
@@ -187,6 +194,7 @@ export class ClaimedAccounts {
       else if (isCurrent(account.jwt.claims, this.now)) return account;
       else log.warn(`Account [${key}] has expired`);
     } catch (cause) {
+      this.#isResolverDown = true;
       log.warn(`Account [${key}] cannot be looked up: ${(cause as Error).message}`);
     }
     return undefined;

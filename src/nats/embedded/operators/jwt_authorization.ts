@@ -81,7 +81,7 @@ export class JwtAuthorization implements Authenticator {
     let result: Admission | string | undefined;
     try {
       const jwt = parseJwt(attempt.request.jwt ?? "");
-      const account = await this.#issuingAccount(jwt);
+      const account = await this.#issuingAccount(jwt, attempt);
       result = account && await this.#admit(jwt, account, attempt);
       if (typeof result === "object" && account !== undefined && account.calloutUsers.length > 0) {
         result = await this.#callOut(result, jwt, account, attempt);
@@ -96,14 +96,17 @@ export class JwtAuthorization implements Authenticator {
   }
 
   /** Returns the trusted account that has signed the user's JWT, if there is one. */
-  async #issuingAccount({ claims, signed, signature }: Jwt): Promise<AccountClaims | undefined> {
+  async #issuingAccount(
+    { claims, signed, signature }: Jwt,
+    { postpone }: LoginAttempt,
+  ): Promise<AccountClaims | undefined> {
     const { accounts } = this.#deps;
     const key = new Fields(claims.nats).text("issuer_account") || claims.issuer;
     if (claims.kind !== "user" || !claims.subject.startsWith("U") || !isCurrent(claims, accounts.now)) return undefined;
     if (!accounts.admits(key)) return void this.#deps.totals.pinnedAccountFailures++;
     const verify = await accounts.verifier();
     if (!verify(claims.issuer, signed, signature)) return undefined;
-    await accounts.find(key);
+    if (await accounts.find(key) === undefined && accounts.isResolverDown) postpone?.("the resolver does not reply");
     await this.#deps.served(key);
     // The account may have changed meanwhile.
     const account = accounts.get(key);

@@ -74,6 +74,8 @@ export interface LoginAttempt {
   readonly isProxied?: boolean;
   /** Called before a refusal whose cause the log should name. The peer is never told. */
   readonly explain?: (reason: string) => void;
+  /** Closes the connection without an error, because the login cannot be decided now. Clients give up after refusals. */
+  readonly postpone?: (reason: string) => void;
 }
 
 /** An earlier login, without its secret. */

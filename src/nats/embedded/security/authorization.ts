@@ -12,7 +12,7 @@ import {
 import type { AuthorizationOptions, NkeyUserOptions, PermissionRules, UserOptions } from "../embedded_nats_options.ts";
 import { andThen, type Awaitable, isLater } from "../../../protocol/units.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { PasswordHasher } from "../../../ports/password_hasher.ts";
+import type { HashQueue } from "./hash_queue.ts";
 import type { PeerCertificate } from "../../../ports/network.ts";
 import { isHash } from "../../../protocol/accounts/password_hashes.ts";
 import { samePassword } from "./passwords.ts";
@@ -33,7 +33,7 @@ const CERTIFICATE_NEEDED = "the protocol's own port requires a certificate, and 
 export interface AuthorizationDependencies {
   readonly clock: Clock;
   /** Needed only where hashes are configured. */
-  readonly passwords: PasswordHasher | undefined;
+  readonly passwords: Pick<HashQueue, "compare"> | undefined;
   /** Returns the named account, or the global one for `undefined`. */
   account(name: string | undefined): Account;
   /** Whether users are identified by their certificates. */
@@ -224,7 +224,10 @@ export class Authorization implements Authenticator {
     const same = configured === attempt.matchedHash ||
       samePassword(configured, given, this.#deps.passwords!, attempt.request.passwordBytes);
     const matched = isHash(configured) ? { matchedHash: configured } : {};
-    const admission = (right: boolean) => right ? { ...this.#admit(user, user.user), ...matched } : undefined;
+    const admission = (right: boolean | undefined) => {
+      if (right === undefined) attempt.postpone?.("passwords arrive faster than they are checked: use cheaper hashes");
+      return right ? { ...this.#admit(user, user.user), ...matched } : undefined;
+    };
     return isLater(same) ? same.then(admission) : admission(same);
   }
 

@@ -19,6 +19,7 @@ export { cookieCredentials } from "./cookies.ts";
 export { DenyList } from "./deny_list.ts";
 export { CertificateUsers } from "./distinguished_names.ts";
 export { isHash } from "../../../protocol/accounts/password_hashes.ts";
+export { HashQueue } from "./hash_queue.ts";
 export { samePassword } from "./passwords.ts";
 export { refusalOfOrigin } from "./origins.ts";
 export { refusalOfTls } from "./tls_rules.ts";

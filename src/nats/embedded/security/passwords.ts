@@ -1,15 +1,14 @@
 /** Compares passwords and tokens with what is configured, plain or hashed. */
 import type { Awaitable } from "../../../protocol/units.ts";
 import { isHash } from "../../../protocol/accounts/password_hashes.ts";
-import type { PasswordHasher } from "../../../ports/password_hasher.ts";
 
 /** Whether `given` matches the configured secret. A hash is compared asynchronously, and never matches its own text. */
-export function samePassword(
+export function samePassword<Result>(
   configured: string,
   given: string,
-  hasher: PasswordHasher,
+  hasher: { compare(password: string, hash: string, bytes?: Uint8Array): Promise<Result> },
   bytes?: Uint8Array,
-): Awaitable<boolean> {
+): Awaitable<boolean | Result> {
   return isHash(configured) ? hasher.compare(given, configured, bytes) : equal(configured, given);
 }
 

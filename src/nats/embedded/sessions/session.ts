@@ -11,6 +11,10 @@ import type { BufferSizes } from "./read_buffer.ts";
 import { type PingRules, SessionPings } from "./session_pings.ts";
 import { type SessionHost, Transport } from "./transport.ts";
 
+/** A timer that is this late shows that input may be waiting too. */
+const BUSY_LAG: Millis = 20;
+const EXTENSIONS_MAX = 4;
+
 /** The first letter of CONNECT, in lower case. */
 const LETTER_C = 99;
 
@@ -84,11 +88,16 @@ export abstract class Session<Host extends SessionHost = SessionHost> extends Tr
     this.pings.start((upTo) => this.server.spread(upTo));
   }
 
-  /** Ends the session unless {@link identified} is called in time. */
-  protected expectIdentity(within: Millis): void {
+  /**
+   * Ends the session unless {@link identified} is called in time. The wait begins again if this process was too busy
+   * to read, because clients give up after the error.
+   */
+  protected expectIdentity(within: Millis, extensions = EXTENSIONS_MAX): void {
     const { clock } = this.server;
-    this.#identityTimer = clock.wakeAt(clock.now() + within, () => {
-      this.fail("Authentication Timeout", "Authentication Timeout");
+    const due = clock.now() + within;
+    this.#identityTimer = clock.wakeAt(due, () => {
+      if (extensions > 0 && clock.now() - due > BUSY_LAG) this.expectIdentity(within, extensions - 1);
+      else this.fail("Authentication Timeout", "Authentication Timeout");
     });
   }
 
