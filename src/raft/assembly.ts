@@ -231,10 +231,10 @@ function makeNode(context: AssemblyContext, summary: LogSummary, snapshotter: ()
 }
 
 function makeBulkClient(context: AssemblyContext, node: RaftNode): BulkClient {
-  const { directory, links: { transport } } = context;
+  const { directory, links: { transport }, ports: { clock } } = context;
   const { clusterId, nodeId } = directory.member;
   return new BulkClient({
-    ...{ transport, clusterId, nodeId },
+    ...{ transport, clock, clusterId, nodeId },
     identity: () => directory.member.identity,
     membership: () => context.roster.newest,
     leader: () => node.raft.leader,

@@ -110,11 +110,13 @@ export class Leadership {
   }
 
   async #handOver(target: string | undefined): Promise<void> {
-    const { running, replies } = this.#deps;
+    const { running, replies, clock } = this.#deps;
+    const askedAt = clock.now();
     // A stopped node would campaign when it continues, long after the caller was told that it had not taken over.
     if (target !== undefined && !await replies(target)) return;
     if (this.isHeld && target !== undefined && running()!.node.update((raft) => raft.prepareTransfer(target))) {
-      await this.#changeWithin(BUFFERING_TIME);
+      // The target's subscription takes effect after one round trip, as its reply did.
+      await this.#changeWithin(BUFFERING_TIME + clock.now() - askedAt);
     }
     if (!this.isHeld || running()!.node.update((raft) => raft.transfer(target)).kind === "refused") return;
     await this.#changeWithin(HAND_OVER_TIMEOUT);

@@ -5,6 +5,7 @@ import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import { type Address, type Connection, type Listener, NetworkFailed } from "../../ports/network.ts";
 import { hostPort } from "../../protocol/addresses.ts";
+import { GrowingTimeout } from "../../protocol/growing_timeout.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { readGreeting } from "./greeting.ts";
 import { IncomingLink } from "./incoming_link.ts";
@@ -53,7 +54,8 @@ const ROUND_INTERVAL: Millis = 500;
 /** A link is closed after the peer has been silent for this long. */
 const TIMEOUT: Millis = 1000;
 const DIAL_TIMEOUT: Millis = 1000;
-const PROOF_TIMEOUT: Millis = 1000;
+/** An encrypted link takes several round trips to prove itself. */
+const PROOF_TIMEOUT: Millis = 1000, PROOF_TIMEOUT_MAX: Millis = 8000;
 const FIRST_PAUSE: Millis = 100;
 const LONGEST_PAUSE: Millis = 30_000;
 /** The backoff is reset for a peer that was absent for this long, because it may be reachable now. */
@@ -72,6 +74,7 @@ export class DirectLinks {
   readonly #guard: LinkGuard;
   readonly #peers = new Map<string, Peer>();
   readonly #refusals: LimitedLog;
+  readonly #proofTimeout = new GrowingTimeout(PROOF_TIMEOUT, PROOF_TIMEOUT_MAX);
   #listener: Listener | undefined;
   #isOpening = false;
   #unauthenticated = 0;
@@ -258,13 +261,15 @@ export class DirectLinks {
   /** Returns `undefined` if the handshake fails or times out, which makes the connection unusable. */
   async #inTime<T>(connection: Connection, proof: Promise<T | undefined>): Promise<T | undefined> {
     const { clock } = this.#deps;
-    const cancel = clock.wakeAt(clock.now() + PROOF_TIMEOUT, () => void connection.close());
+    const begunAt = clock.now();
+    const cancel = clock.wakeAt(begunAt + this.#proofTimeout.value, () => void connection.close());
     try {
       return await proof;
     } catch {
       return undefined;
     } finally {
       cancel();
+      this.#proofTimeout.took(clock.now() - begunAt);
     }
   }
 

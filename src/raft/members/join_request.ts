@@ -24,6 +24,7 @@ export const JoinReply = message({ error: string(1), code: string(2), identity: 
 export type JoinReply = Message<typeof JoinReply>;
 
 export const JOIN_VERSION = 1;
+/** The reply follows a commit. If it is late, the next request finds the change made and needs one round trip. */
 const REPLY_TIMEOUT: Millis = 1000;
 /** The first pause between two requests. It doubles after each. */
 const FIRST_PAUSE: Millis = 50;

@@ -14,13 +14,14 @@ import { AtTurnEnd, type Cancel, type Clock } from "../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { required } from "../../protocol/assert.ts";
 import { type Message, message, string, uint64 } from "../../protocol/bytes/schema.ts";
+import { GrowingTimeout } from "../../protocol/growing_timeout.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Raft } from "../core/mod.ts";
 import { type LinkedProcess, nodeSubject, type ReadFrame, ReadKind, type Transport } from "../wire/mod.ts";
 import type { RaftNode } from "./raft_node.ts";
 
-const REPLY_TIMEOUT: Millis = 250;
+const REPLY_TIMEOUT: Millis = 250, REPLY_TIMEOUT_MAX: Millis = 1_000;
 /** The leader sends the missing entries with its reply, so a follower that takes longer is lagging. */
 const APPLY_TIMEOUT: Millis = 50;
 /** After a timeout, reads are left to the leader for this long. */
@@ -69,7 +70,8 @@ export class ReadIndex {
   readonly #turnEnd: AtTurnEnd;
   /** On a follower, the reads that wait for the next request. */
   #waiting: Reads | undefined;
-  #inFlight: { readonly number: number; readonly deadline: Millis; readonly reads: Reads } | undefined;
+  #inFlight: { readonly number: number; readonly sentAt: Millis; readonly reads: Reads } | undefined;
+  readonly #timeout = new GrowingTimeout(REPLY_TIMEOUT, REPLY_TIMEOUT_MAX);
   #requests = 0;
   /** One timer watches all requests, which is cheaper than setting it for each. */
   #watchdog: Cancel | undefined;
@@ -180,8 +182,8 @@ export class ReadIndex {
     this.#waiting = undefined;
     if (!this.isAvailable) return reads.resolve(false);
     const number = ++this.#requests;
-    this.#inFlight = { number, deadline: clock.now() + REPLY_TIMEOUT, reads };
-    if (this.#watchdog === undefined) this.#watch(this.#inFlight.deadline);
+    this.#inFlight = { number, sentAt: clock.now(), reads };
+    if (this.#watchdog === undefined) this.#watch(this.#inFlight.sentAt + this.#timeout.value);
     if (transport.sendReadFrame(leader, { kind: ReadKind.indexRequest, number, value: term })) return;
     if (!this.#sendMessage(leader, { nonce: nonceOf(boot, number), from, incarnation, term })) this.abort();
   }
@@ -191,7 +193,8 @@ export class ReadIndex {
       this.#watchdog = undefined;
       const request = this.#inFlight;
       if (request === undefined) return;
-      if (request.deadline > at) return this.#watch(request.deadline);
+      const deadline = request.sentAt + this.#timeout.value;
+      if (deadline > at) return this.#watch(deadline);
       this.#end();
       this.#backOff(request.reads);
     });
@@ -201,6 +204,7 @@ export class ReadIndex {
   #end(): Reads | undefined {
     const request = this.#inFlight;
     this.#inFlight = undefined;
+    if (request !== undefined) this.#timeout.took(this.#deps.clock.now() - request.sentAt);
     if (this.#waiting !== undefined) this.#turnEnd.schedule();
     return request?.reads;
   }

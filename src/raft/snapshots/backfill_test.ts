@@ -60,7 +60,7 @@ class Holder {
       transport: {
         ask: (id: string, bytes: Uint8Array) => (id === "b" ? other! : this).ask(id, bytes),
       } as unknown as Transport,
-      ...{ clusterId: "test", nodeId: "c", leader: () => "a", identity: () => "x" },
+      ...{ clock: new VirtualClock(), clusterId: "test", nodeId: "c", leader: () => "a", identity: () => "x" },
       membership: () => ({ index: 0, membership: { members: other === undefined ? [] : [B] } }),
     });
     const backfill = new Backfill({
@@ -158,7 +158,7 @@ function agree(own: Reader, first: number, last: number): Promise<boolean> {
   };
   const client = new BulkClient({
     transport: { ask } as unknown as Transport,
-    ...{ clusterId: "test", nodeId: "c", leader: () => "a", identity: () => "x" },
+    ...{ clock: new VirtualClock(), clusterId: "test", nodeId: "c", leader: () => "a", identity: () => "x" },
     membership: () => ({ index: 0, membership: { members: [B] } }),
   });
   const parts = { clock: new VirtualClock(), log: silentLog, proceedOnFailure: false, stopped: () => false };

@@ -1,4 +1,6 @@
 /** Requests snapshots and messages from other nodes. */
+import type { Clock } from "../../ports/clock.ts";
+import { GrowingTimeout } from "../../protocol/growing_timeout.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { MembershipAt, SnapshotMark } from "../core/mod.ts";
 import type { ByteReader, Transport } from "../wire/mod.ts";
@@ -6,6 +8,7 @@ import { type BulkRequest, encodeRequest, readReply } from "./bulk_format.ts";
 
 export interface BulkClientDependencies {
   readonly transport: Pick<Transport, "ask">;
+  readonly clock: Clock;
   readonly clusterId: string;
   readonly nodeId: string;
   /** Returns the membership that this node knows. Before it knows its cluster, that list is unverified. */
@@ -15,10 +18,13 @@ export interface BulkClientDependencies {
   identity(): string;
 }
 
-const REPLY_TIMEOUT: Millis = 2000;
+/** The longest timeout lets a piece of 512 KB pass at 128 kbit/s. */
+const REPLY_TIMEOUT: Millis = 2000, REPLY_TIMEOUT_MAX: Millis = 40_000;
 
 export class BulkClient {
   readonly #deps: BulkClientDependencies;
+  /** By node id. */
+  readonly #timeouts = new Map<string, GrowingTimeout>();
   /** The snapshot that was announced last. Its membership may be newer than this node's. */
   announced: SnapshotMark | undefined;
 
@@ -40,9 +46,13 @@ export class BulkClient {
    * read the first message, and `undefined` without a reply.
    */
   async ask(id: string, request: BulkRequest): Promise<ByteReader | "gone" | "deleted" | "corrupt" | undefined> {
-    const { transport, clusterId } = this.#deps;
+    const { transport, clusterId, clock } = this.#deps;
     const identity = this.#deps.identity() || (this.announced?.identity ?? "");
-    const response = await transport.ask(id, encodeRequest(clusterId, identity, request), REPLY_TIMEOUT);
+    const timeout = this.#timeouts.get(id) ?? new GrowingTimeout(REPLY_TIMEOUT, REPLY_TIMEOUT_MAX);
+    this.#timeouts.set(id, timeout);
+    const askedAt = clock.now();
+    const response = await transport.ask(id, encodeRequest(clusterId, identity, request), timeout.value);
+    timeout.took(clock.now() - askedAt);
     if (response.kind !== "reply") return undefined;
     try {
       const { status, body } = readReply(response.payload);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { silentLog } from "../../ports/log.ts";
 import type { Transport } from "../wire/mod.ts";
@@ -25,7 +26,7 @@ async function asked(
   const stopped = () => false;
   const client = new BulkClient({
     transport: transport as unknown as Transport,
-    ...{ clusterId: "test", nodeId: "c" },
+    ...{ clock: new VirtualClock(), clusterId: "test", nodeId: "c" },
     ...{ leader: () => leader, membership: () => known, identity: () => "x" },
   });
   const snapshots = { files: new MemoryFiles(), directory: "/snapshots" };
@@ -53,4 +54,23 @@ Deno.test("a snapshot beyond the end of this node's log overrides the log's memb
 
 Deno.test("a leader that neither knows as a member is asked all the same", async () => {
   assert.equal(await asked({ known: members(2, "abc"), leader: "d", from: "a", told: members(2, "abc") }), "adb");
+});
+
+Deno.test("a piece that takes long on a slow line arrives after a few attempts", async () => {
+  const clock = new VirtualClock();
+  const ask = async (_id: string, _request: Uint8Array, timeout: number) => {
+    await clock.advance(Math.min(timeout, 7_000));
+    return timeout < 7_000
+      ? { kind: "timeout" } as const
+      : { kind: "reply", payload: new BulkReply("gone").take() } as const;
+  };
+  const client = new BulkClient({
+    ...{ transport: { ask }, clock, clusterId: "test", nodeId: "c" },
+    ...{ leader: () => "a", membership: () => members(0, "abc"), identity: () => "x" },
+  });
+  const replies = [];
+  for (const id of "aaaab") {
+    replies.push(await client.ask(id, { what: "snapshot", index: 1, term: 1, offset: 0, max: 1 }));
+  }
+  assert.deepEqual(replies, [undefined, undefined, "gone", "gone", undefined]);
 });

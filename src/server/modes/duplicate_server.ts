@@ -8,7 +8,8 @@ import type { Nuid } from "../../protocol/nuid.ts";
 import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
 import type { Millis } from "../../protocol/units.ts";
 
-const REPLY_TIMEOUT: Millis = 250;
+/** Without another server, NATS reports at once that there are no responders. */
+const REPLY_TIMEOUT: Millis = 750;
 
 /** Rejects with StartFailed if another server replies for this cluster id. */
 export async function refuseDuplicateServer(bus: MessageBus, info: ServerInfo, nuid: Nuid): Promise<void> {

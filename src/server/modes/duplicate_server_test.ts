@@ -51,7 +51,7 @@ Deno.test("the start continues when there is no responder", async () => {
 Deno.test("the start continues when a subscriber does not reply", async () => {
   const fixture = new Fixture();
   fixture.net.connect("deaf").subscribe("_STAN.discover.cid", () => {});
-  assert.equal(await fixture.detect(), "nobody after 250 ms");
+  assert.equal(await fixture.detect(), "nobody after 750 ms");
 });
 
 Deno.test("another server that registers the probe is asked to close it", async () => {
@@ -70,8 +70,8 @@ Deno.test("another server that refuses the probe is detected too", async () => {
 
 Deno.test("a reply after the timeout is ignored", async () => {
   const fixture = new Fixture();
-  fixture.respond(ConnectResponse.encode({ closeRequests: "closing" }), 251);
-  assert.equal(await fixture.detect(), "nobody after 250 ms");
+  fixture.respond(ConnectResponse.encode({ closeRequests: "closing" }), 751);
+  assert.equal(await fixture.detect(), "nobody after 750 ms");
 });
 
 Deno.test("a malformed reply fails the start", async () => {

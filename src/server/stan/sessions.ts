@@ -32,8 +32,8 @@ import {
 } from "../publish/mod.ts";
 import { required } from "../../protocol/assert.ts";
 
-/** How long the existing client with the same id may take to reply. */
-const DUPLICATE_CHECK_TIMEOUT: Millis = 500;
+/** How long the existing client with the same id may take to reply. In a cluster it may be behind a distant node. */
+const DUPLICATE_CHECK_TIMEOUT = { standalone: 500, cluster: 1_000 } satisfies Record<string, Millis>;
 const EMPTY = new Uint8Array(0);
 
 /** Why a request failed: the text for the client, or `elsewhere` if the next leader has the request and will reply. */
@@ -171,7 +171,8 @@ export class Sessions {
     const old = machine.state.clients.get(admitted.clientId);
     if (old !== undefined) {
       const { leaderEpoch } = outbound;
-      const result = await bus.request(old.heartbeatInbox, EMPTY, DUPLICATE_CHECK_TIMEOUT);
+      const timeout = DUPLICATE_CHECK_TIMEOUT[this.#deps.clustered ? "cluster" : "standalone"];
+      const result = await bus.request(old.heartbeatInbox, EMPTY, timeout);
       // Another leader has replayed this request, which must not close the connection that it created there.
       if (outbound.leaderEpoch !== leaderEpoch) return "elsewhere";
       if (result.kind === "reply") return { text: Text.clientIdRegistered };

@@ -1,4 +1,5 @@
 /** A route to another server: its identity, its interest, and the delivery of messages to it. */
+import { GrowingTimeout } from "../../../protocol/growing_timeout.ts";
 import { accountOnRoute } from "./account_names.ts";
 import { type ByteText, byteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import type { Connection } from "../../../ports/network.ts";
@@ -23,6 +24,7 @@ import type { RouteUrl } from "./route_urls.ts";
 import { yieldToInput } from "../../../ports/time_slices.ts";
 
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;
+const PROBE_TIMEOUT: Millis = 500, PROBE_TIMEOUT_MAX: Millis = 2_000;
 /** The pending bytes at which a route is closed. It is then dialed again, and all interest is sent again. */
 const MAX_PENDING = 512 * 1024 * 1024;
 
@@ -65,6 +67,8 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   /** When the unanswered probe was sent, and when the last reply arrived, on the monotonic clock. */
   askedAt: Millis | undefined = undefined;
   repliedAt: Millis;
+  /** After this time without a reply, another connection is tried. */
+  readonly probeTimeout = new GrowingTimeout(PROBE_TIMEOUT, PROBE_TIMEOUT_MAX);
   protected readonly wanted: PeerInterests;
   readonly #verbs = new Map<string, MessageVerbs>();
   #hasSentInfo = false;
@@ -160,8 +164,11 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
 
   /** Called when the peer confirms received bytes. */
   protected replied(): void {
-    this.askedAt = undefined;
     this.repliedAt = this.server.clock.now();
+    const delay = this.repliedAt - (this.askedAt ?? -Infinity);
+    // A longer delay was an outage, and says nothing about the line.
+    if (delay < PROBE_TIMEOUT_MAX) this.probeTimeout.took(delay);
+    this.askedAt = undefined;
   }
 
   /** Resumes on another connection; see {@link RouteStream.resume}. If that is impossible, the route is closed. */

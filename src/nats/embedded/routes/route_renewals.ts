@@ -16,8 +16,6 @@ import type { RouteUrl } from "./route_urls.ts";
 const ROUND: Millis = 250;
 /** A peer that has confirmed nothing for this long is probed. */
 const QUIET: Millis = 500;
-/** The timeout of the probe. */
-const TIMEOUT: Millis = 500;
 const DIAL_TIMEOUT: Millis = 1_000;
 /** How long the peer may take to identify itself and report its received bytes. */
 const HANDSHAKE_TIMEOUT: Millis = 2_000;
@@ -67,8 +65,8 @@ export class RouteRenewals {
     this.#wait();
   }
 
-  #isSilent({ askedAt }: Route): boolean {
-    return askedAt !== undefined && this.#host.clock.now() - askedAt >= TIMEOUT;
+  #isSilent({ askedAt, probeTimeout }: Route): boolean {
+    return askedAt !== undefined && this.#host.clock.now() - askedAt >= probeTimeout.value;
   }
 
   async #renew(route: Route, url: RouteUrl): Promise<void> {
