@@ -13,6 +13,8 @@ import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine } from "../../streaming/mod.ts";
 import { clientRequests, type RequestHandlers } from "../stan/mod.ts";
 import { DecisionTracker } from "./decision_tracker.ts";
+import { pingSubject } from "../../protocol/subjects/subjects.ts";
+import { LeaderlessPings } from "./leaderless_pings.ts";
 import { PublishReplay, type TakeLate } from "./publish_replay.ts";
 import type { RecentPublishes } from "./recent_publishes.ts";
 import { repeatAcks } from "./repeated_acks.ts";
@@ -29,6 +31,8 @@ export class Failover {
   readonly #publishes: PublishReplay;
   readonly #requests: StanReplay;
   readonly #startedAt: Millis;
+  #pings: LeaderlessPings | undefined;
+  #followsLeader = false;
   /** The STAN publishes whose acks an earlier leader may not have sent. */
   #unacknowledged: PackedMessages[] = [];
   /** Whether another server has led since this one was started. */
@@ -81,6 +85,7 @@ export class Failover {
         if (this.#decisions.isLeading) publisher.handle(message);
         else this.#publishes.keep(message);
       });
+    this.#pings = new LeaderlessPings(this.#bus, this.#machine, pingSubject(info));
     this.#publishing = this.#subscribeToPublishes();
     this.#subscriptions = clientRequests(this.#handlers, info).map((request) =>
       this.#bus.subscribe(request.subject, (message) => {
@@ -109,12 +114,15 @@ export class Failover {
 
   /** Called about once per second. */
   maintain(): void {
+    this.#pings?.maintain(this.#followsLeader || this.#decisions.isLeading, this.#clock.now());
     this.#publishes.maintain();
     this.#requests.maintain();
     this.#decisions.maintain();
   }
 
   stop(): void {
+    this.#pings?.stop();
+    this.#pings = undefined;
     for (const subscription of this.#subscriptions.splice(0)) subscription.unsubscribe();
     this.#subscribeToPublishes = () => undefined;
     this.#publishing?.unsubscribe();
@@ -134,6 +142,7 @@ export class Failover {
    */
   lead(unfinished = true): Awaitable<void> {
     this.#decisions.isLeading = true;
+    this.#pings?.stop();
     const { total } = this.#decisions.replies;
     // A leader that transferred its leadership has sent all but its last replies.
     const since = this.#clock.now() - (unfinished ? Windows.publish : Windows.skew);
@@ -159,6 +168,7 @@ export class Failover {
   /** The role or the leader has changed. Unless `mayLead`, requests are only buffered and may be read late. */
   setMayLead(mayLead: boolean): void {
     this.#decisions.publishes.keep(this.#clock.now());
+    this.#followsLeader = !mayLead;
     this.#hasFollowed ||= !mayLead;
     this.#bus.relax?.(!mayLead);
   }
