@@ -22,6 +22,12 @@ export interface ClusterControl {
    */
   readonly operationsVersion: number;
 
+  /**
+   * Returns when this node first heard from the member's current process, which has received the clients' requests since.
+   * `undefined` if it has not heard from it.
+   */
+  knownSince(nodeId: string): Millis | undefined;
+
   /** The members that announced a release without JetStream. */
   readonly outdatedMembers: readonly string[];
 

@@ -17,6 +17,8 @@ export class Announcements {
   readonly #members = new Map<string, Announcement>();
   /** By node id, oldest first. */
   readonly #nonMembers = new Map<string, Announcement>();
+  /** By node id, oldest first. */
+  readonly #processes = new Map<string, { readonly boot: string; readonly since: Millis }>();
   #surveyedAt: Millis = -Infinity;
 
   constructor(roster: Pick<Roster, "has">) {
@@ -28,6 +30,18 @@ export class Announcements {
     if (!isMember || this.#nonMembers.get(nodeId)?.incarnation === incarnation) this.#nonMembers.delete(nodeId);
     (isMember ? this.#members : this.#nonMembers).set(nodeId, { nodeId, incarnation, operations, statusPage });
     if (this.#nonMembers.size > NON_MEMBERS_MAX) this.#nonMembers.delete(this.#nonMembers.keys().next().value!);
+  }
+
+  heardProcess({ nodeId, boot }: Pick<Presence, "nodeId" | "boot">, now: Millis): void {
+    if (this.#processes.get(nodeId)?.boot === boot) return;
+    this.#processes.delete(nodeId);
+    this.#processes.set(nodeId, { boot, since: now });
+    const [oldest = ""] = this.#processes.keys();
+    if (this.#processes.size > NON_MEMBERS_MAX) this.#processes.delete(oldest);
+  }
+
+  knownSince(nodeId: string): Millis | undefined {
+    return this.#processes.get(nodeId)?.since;
   }
 
   /** Returns the latest announcement of the member with this id. */

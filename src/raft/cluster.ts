@@ -208,6 +208,10 @@ export class Cluster {
     return this.leadership.mayServe && this.#running!.node.arePeerDisksFull;
   }
 
+  knownSince(nodeId: string): Millis | undefined {
+    return this.#announcements.knownSince(nodeId);
+  }
+
   get outdatedMembers(): readonly string[] {
     const { members } = this.#roster.newest.membership;
     return members.filter(({ id }) => !supports({ version: this.#versionOf(id) }, Feature.jetStream)).map(({ id }) =>
@@ -365,6 +369,7 @@ export class Cluster {
     this.#inheritance.heard(other);
     this.#notices.heard(other, askedAt !== undefined);
     this.#announcements.heard(other);
+    this.#announcements.heardProcess(other, this.#ports.clock.now());
     if (!this.#stopped) this.#running?.heard(other, askedAt);
   }
 

@@ -193,6 +193,10 @@ export class RaftJournal implements ClusterJournal {
     return describe(this.status());
   }
 
+  knownSince(nodeId: string): Millis | undefined {
+    return this.#cluster.knownSince(nodeId);
+  }
+
   get outdatedMembers(): readonly string[] {
     return this.#cluster.outdatedMembers;
   }

@@ -378,7 +378,8 @@ export class AccountJetStream {
     void this.loader.deleteAbandoned();
     if (clustered && !outbound.leading) {
       const { leader = "" } = journal.describe?.() ?? {};
-      this.#api.maintain(leader !== "" && leader !== journal.nodeId);
+      const hasLeader = leader !== "" && leader !== journal.nodeId;
+      this.#api.maintain(hasLeader ? journal.knownSince?.(leader) ?? -Infinity : undefined);
     }
   }
 

@@ -29,7 +29,7 @@ import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import { refusalOfApiRequest } from "../../../protocol/refused_requests.ts";
 import { decodeText } from "../../../protocol/bytes/text.ts";
-import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
+import { type Awaitable, isLater, type Millis, type Sequence } from "../../../protocol/units.ts";
 import type { StepDown } from "../../failover/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";
 import { type Publisher, replyTo } from "../../publish/mod.ts";
@@ -101,6 +101,8 @@ export interface ApiOperation {
     /** The consumer's position, as this server knows it. */
     position(request: ApiRequest): Sequence;
     resume(held: HeldPull): void;
+    /** On a follower, for a pull that the leader may lack. */
+    end(held: HeldPull): void;
   };
 }
 
@@ -207,11 +209,12 @@ export class Api {
   }
 
   /** Called about once a second on a follower. Without a leader, it tells clients that JetStream is unavailable. */
-  maintain(hasLeader: boolean): void {
+  maintain(leaderKnownSince: Millis | undefined): void {
     const { bus, clock } = this.#deps;
     this.#held.forgetAbandonedPulls(clock.now(), (inbox) => bus.isHeard?.(inbox) ?? true);
+    for (const pull of this.#held.takeMissedPulls(leaderKnownSince, clock.now())) pull.operation.lasting?.end(pull);
     const overdue = this.#held.overdue(clock.now());
-    if (hasLeader || overdue.length === 0) return;
+    if (leaderKnownSince !== undefined || overdue.length === 0) return;
     this.#held.drop(overdue);
     for (const { operation: { replyType }, request: { reply } } of overdue) {
       if (replyType === "") sendStatus(bus, reply, "503");

@@ -18,6 +18,8 @@ const BUFFER_BYTES = 8 * 1024 * 1024;
 const REQUEST_BYTES = 512;
 /** How often, and from which age, held pull requests are checked for a subscriber. */
 const PULL_CHECK_INTERVAL: Millis = 30_000;
+/** After this time without a leader, routes may have closed and lost what was sent over them. */
+const LONG_OUTAGE: Millis = 10_000;
 /** The reply types of the repeatable operations that change state. */
 const WRITE_REPLY = /_(create|update|pause|stepdown)_response$/;
 
@@ -44,6 +46,7 @@ export class RequestReplay {
   /** By inbox. A new pull request replaces the earlier one of its inbox. */
   #pulls = new Map<string, HeldPull>();
   #nextPullCheck: Millis = 0;
+  #outageSince: Millis | undefined;
   /** The requests that expect a single reply. A follower looks at them once per second, so they outlive their window. */
   readonly #buffer = new RequestBuffer<HeldRequest>(Windows.publish, BUFFER_BYTES);
   /** On a standalone server, the requests that arrived before it had read its streams. */
@@ -71,6 +74,20 @@ export class RequestReplay {
       if (at > now - PULL_CHECK_INTERVAL) break;
       if (!isHeard(request.reply)) this.#pulls.delete(inbox);
     }
+  }
+
+  /**
+   * Removes and returns the pull requests that the leader may lack: those from before its process was known, or before the end
+   * of a long outage. Called about once per second on a follower, with `undefined` while it knows no leader.
+   */
+  takeMissedPulls(leaderKnownSince: Millis | undefined, now: Millis): readonly HeldPull[] {
+    const outageSince = this.#outageSince ?? now;
+    this.#outageSince = leaderKnownSince === undefined ? outageSince : undefined;
+    if (leaderKnownSince === undefined) return [];
+    const before = now - outageSince >= LONG_OUTAGE ? now : leaderKnownSince;
+    const missed = this.#pulls.entries().filter(([, { at }]) => at < before).toArray();
+    for (const [inbox] of missed) this.#pulls.delete(inbox);
+    return missed.map(([, pull]) => pull);
   }
 
   /** Holds a request that no other server received. Only pull requests expire. */
@@ -139,6 +156,7 @@ export class RequestReplay {
   }
 
   clear(): void {
+    this.#outageSince = undefined;
     this.#pulls = new Map();
     this.#early = [];
     this.#buffer.clear();

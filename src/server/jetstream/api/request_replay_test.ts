@@ -27,7 +27,7 @@ Deno.test("a request without a reply for three seconds is overdue once, and is n
 
 Deno.test("a request that only this server received is executed however late, but pull requests expire", () => {
   const requests = new RequestReplay();
-  const lasting = { position: () => 0, resume: () => {} };
+  const lasting = { position: () => 0, resume: () => {}, end() {} };
   requests.keepOnly(held(once, 1_000));
   requests.keepOnly(held({ ...repeatable, lasting }, 1_001));
   assert.deepEqual(requests.take(60_000).others.map(({ operation }) => operation), [once]);

@@ -32,6 +32,7 @@ export function pullOperations(deps: PullOperationDependencies): ApiOperations {
       lasting: {
         position: (request) => consumerOf(deps, request)?.group.lastSent ?? 0,
         resume: (held) => resume(deps, held),
+        end: (held) => end(deps, held),
       },
     },
   };
@@ -62,14 +63,27 @@ export function asBuffered(consumer: Consumer, { inbox, text, at, hasSome }: Pul
  * Resumes a pull request that an earlier leader received. If the consumer has advanced since, it is unknown how much of
  * a batch was sent, so the request ends and the client pulls again.
  */
-function resume(deps: PullOperationDependencies, { request, at, position }: HeldPull): void {
+function resume(deps: PullOperationDependencies, held: HeldPull): void {
+  const { request, at, position } = held;
   const { bus, services, clock } = deps;
   const { reply, text } = request;
   const consumer = consumerOf(deps, request);
   if (consumer === undefined || !bus.isHeard!(reply)) return;
   const asked = readPullRequest(reply, text, consumer.config, at);
-  if (typeof asked === "string" || asked.until <= clock.now()) return;
-  if (asked.left === 1 || consumer.group.lastSent === position) return services.ask(consumer, reply, text, at);
-  const left = { "Nats-Pending-Messages": asked.left, "Nats-Pending-Bytes": 0 };
+  if (typeof asked === "string") return;
+  const isWhole = asked.left === 1 || consumer.group.lastSent === position;
+  if (isWhole && asked.until > clock.now()) services.ask(consumer, reply, text, at);
+  else end(deps, held);
+}
+
+/** Makes the client pull again. One that expects heartbeats waits for this status even after its request has expired. */
+function end(deps: PullOperationDependencies, { request, request: { reply, text }, at }: HeldPull): void {
+  const { bus, clock } = deps;
+  const asked = readPullRequest(reply, text, consumerOf(deps, request)?.config ?? {}, at);
+  if (typeof asked === "string" || (asked.until <= clock.now() && asked.heartbeat === Infinity)) return;
+  const left = {
+    "Nats-Pending-Messages": asked.left,
+    "Nats-Pending-Bytes": asked.bytesLeft === Infinity ? 0 : asked.bytesLeft,
+  };
   sendStatus(bus, reply, "408 Request Timeout", left);
 }
