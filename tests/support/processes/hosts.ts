@@ -72,13 +72,15 @@ export class Hosts {
     this.#names = names;
   }
 
-  static async make(names: readonly string[]): Promise<Hosts> {
+  /** With `hasCables`, the caller has connected a device `port-<name>` to a device `host-<name>` for each host. */
+  static async make(names: readonly string[], hasCables = false): Promise<Hosts> {
     const hosts = new Hosts(names);
     await ip("addr", "add", "10.9.0.254/24", "dev", "hub");
     await ip("link", "set", "hub", "up");
     for (const name of names) {
       await ip("netns", "add", name);
-      await ip("link", "add", `port-${name}`, "type", "veth", "peer", "name", "eth0", "netns", name);
+      if (hasCables) await ip("link", "set", `host-${name}`, "netns", name, "name", "eth0");
+      else await ip("link", "add", `port-${name}`, "type", "veth", "peer", "name", "eth0", "netns", name);
       await ip("link", "set", `port-${name}`, "master", "hub", "up");
       await ip("-n", name, "addr", "add", `${hosts.address(name)}/24`, "dev", "eth0");
       await ip("-n", name, "link", "set", "eth0", "up");
@@ -91,9 +93,9 @@ export class Hosts {
     return `10.9.0.${this.#names.indexOf(name) + 1}`;
   }
 
-  /** A command that runs on a host. */
+  /** A command that runs on a host. `ip netns exec` would hide its cgroup's limits from it. */
   command(name: string, command: readonly string[]): string[] {
-    return ["ip", "netns", "exec", name, ...command];
+    return ["nsenter", `--net=/run/netns/${name}`, ...command];
   }
 
   /** Pulls the host's cable, or plugs it in again. */

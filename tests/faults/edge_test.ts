@@ -1,0 +1,85 @@
+/**
+ * The edge profile: a cluster of small hosts on slow lines goes through outages while four client libraries use each
+ * node. Prints how long they take to resume, which includes their own reconnect delays.
+ */
+import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
+import { eventually } from "../support/deadline.ts";
+import { networkScenario } from "../support/processes/hosts.ts";
+import { LIBRARIES, Traffic } from "./edge_clients.ts";
+import { canMakeEdgeSite, EdgeSite, NAMES } from "./edge_site.ts";
+
+/** In milliseconds. This is longer than a STAN client waits for replies to its pings. */
+const OUTAGE = 25_000;
+
+/** Waits for a leader, and then until each client has sent and received a new message. */
+async function allResume(site: EdgeSite, clients: readonly Traffic[], event: string): Promise<void> {
+  const secondsSince = (time: number) => ((performance.now() - time) / 1_000).toFixed(1);
+  const began = performance.now();
+  const election = `${await site.leader()} leads after ${secondsSince(began)} s`;
+  const elected = performance.now();
+  const waits = await Promise.all(clients.map(async (client) => {
+    const { name, sent } = client;
+    await eventually(() => {
+      assert.equal(client.failure, undefined, `${name} has given up: ${client.failure}`);
+      return site.leaders.length > 0 && client.hasPassed(sent) || undefined;
+    }, `${event}: a message of ${name}`);
+    return `${name} ${secondsSince(elected)}`;
+  }));
+  console.log(`${event}: ${election}; seconds from then: ${waits.join(", ")}`);
+}
+
+networkScenario(
+  import.meta.url,
+  "clients of an edge cluster resume by themselves and lose nothing",
+  async (fixture) => {
+    const site = await EdgeSite.make(fixture);
+    const allVote = async () => site.admin(await site.leader(), "doctor", "--wait", "2m");
+    await allVote();
+    const clients: Traffic[] = [];
+    for (const [library, start] of Object.entries(LIBRARIES)) {
+      const own = NAMES.map((host) => new Traffic(`${library}-${host}`, host));
+      await Promise.all(own.map((traffic) => start(fixture, site.hosts.address(traffic.host), traffic)));
+      clients.push(...own);
+    }
+    const beside = (absent: string) => clients.filter(({ host }) => host !== absent);
+    await allResume(site, clients, "formed");
+
+    const killed = await site.leader();
+    await site.stop(killed, "SIGKILL");
+    await allResume(site, beside(killed), "leader killed");
+    site.start(killed);
+    await allVote();
+    await site.admin(killed, "cluster", "transfer", killed);
+    await allResume(site, clients, "the restarted node leads");
+
+    const pairs = NAMES.flatMap((from) => NAMES.filter((to) => to !== from).map((to) => [from, to] as const));
+    for (const pair of pairs) await site.hosts.lose(...pair);
+    await pause(OUTAGE);
+    assert.deepEqual(site.leaders, []);
+    for (const pair of pairs) await site.hosts.restore(...pair);
+    await allResume(site, clients, "quorum regained");
+
+    const replaced = await site.leader();
+    await site.stop(replaced, "SIGTERM");
+    await allResume(site, beside(replaced), "leader stopped");
+    site.wipe(replaced);
+    site.start(replaced);
+    await allVote();
+    await site.admin(replaced, "cluster", "transfer", replaced);
+    await allResume(site, clients, "the replaced node leads");
+
+    await Promise.all(clients.map(({ name, acked, received }) => {
+      const promised = new Set(acked);
+      return eventually(
+        () => promised.isSubsetOf(received) || undefined,
+        `the delivery of all that ${name} has published`,
+      );
+    }));
+    const elections = fixture.servers.flatMap(({ lines }) => lines).filter((line) =>
+      /finished leader promotion/.test(line)
+    );
+    console.log(`${clients.reduce((sum, { acked }) => sum + acked.size, 0)} acknowledged, ${elections.length} leaders`);
+  },
+  { ignore: !canMakeEdgeSite },
+);
