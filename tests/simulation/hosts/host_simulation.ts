@@ -2,6 +2,7 @@
  * Three whole machines with clients, deployed as in production: the embedded NATS server with its routes, default
  * timeouts, and faults that last for seconds. As with TCP, data on a partitioned link is delayed rather than lost.
  */
+import { isDistant, withDistance } from "../distance.ts";
 import { DEFAULT_LIMITS } from "../../../src/protocol/limits.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { MemoryNet } from "../../support/virtual/memory_bus.ts";
@@ -57,13 +58,14 @@ export class HostSimulation {
   constructor(options: HostSimulationOptions) {
     this.#options = options;
     this.random = new SeededRandom(options.seed);
-    this.sockets.delay = () => 0.1 + this.random.below(4) / 10;
     this.sockets.reaches = (from, to) => !this.cut.has(`${from}>${to}`);
     this.hosts = ["a", "b", "c"].map((name) => new SimulatedHost(this, name));
+    this.sockets.delay = () => 0.1 + this.random.below(4) / 10;
   }
 
   run(): void {
     const { random, hosts } = this;
+    this.sockets.delay = withDistance(this.#options.seed, random, hosts, this.sockets.delay);
     const [usual] = DEFAULT_LIMITS.channels;
     const aged = { ...usual!, pattern: AGED, maxAge: BigInt(MAX_AGE) * 1_000_000n };
     const settings = { limits: { ...DEFAULT_LIMITS, channels: [usual!, aged] } };
@@ -112,7 +114,10 @@ export class HostSimulation {
   }
 
   client(id: string, host: SimulatedHost): SimulatedClient<ClientBus> {
-    return new SimulatedClient(id, host, this.clock, (text) => this.note(text));
+    const client = new SimulatedClient(id, host, this.clock, (text) => this.note(text));
+    // A request through a follower takes two round trips, so the client waits as long as the libraries do.
+    if (isDistant(this.#options.seed)) client.requestTimeout = 2_000;
+    return client;
   }
 
   /** Reports a failure that a client or an invariant has found. */

@@ -1,4 +1,5 @@
 /** MQTT clients on a standalone server or a cluster, both built from configuration files. */
+import { withDistance } from "../distance.ts";
 import { type Simulation, Violation } from "../simulation.ts";
 import { Commander, createFeed } from "./commanders.ts";
 import { Publisher, Subscriber } from "./devices.ts";
@@ -42,7 +43,7 @@ export class MqttSimulation extends SiteSimulation {
       ...["member1", "member2"].map((id) => new Subscriber(this, id, version(), ["$share/g/p/#"], 2)),
     ];
     const [latency, syncTime] = [random.pick([1, 10, 100]), random.pick([1, 10, 50])];
-    this.net.delay = () => 0.1 + random.below(latency) / 10;
+    this.net.delay = withDistance(seed, random, this.nodes, () => 0.1 + random.below(latency) / 10);
     for (const node of this.nodes) {
       node.onDisk = (files) => {
         const { clock } = node;

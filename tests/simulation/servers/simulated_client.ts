@@ -85,6 +85,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   readonly #waiting = new Map<string, (result: PublishResult) => void>();
   /** Whether the client ignores heartbeats, while it continues with everything else. */
   deaf = false;
+  requestTimeout: Millis = REQUEST;
   /** The time of the last connect. */
   connectedAt: Millis = 0;
 
@@ -234,7 +235,7 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   }
 
   async #request(life: number, subject: string, payload: Uint8Array): Promise<Uint8Array | undefined> {
-    const reply = await this.#bus.request(subject, payload, REQUEST);
+    const reply = await this.#bus.request(subject, payload, this.requestTimeout);
     if (this.#life !== life) throw new Gone();
     return reply.kind === "reply" ? reply.payload : undefined;
   }

@@ -1,4 +1,5 @@
 /** JetStream as its clients see it, on standalone servers and clusters that are stopped, killed and partitioned. */
+import { distantDelay, isDistant } from "../distance.ts";
 import type { Millis } from "../../../src/protocol/units.ts";
 import { inMacrotask } from "../../support/virtual/microtasks.ts";
 import { SeededRandom } from "../../support/seeded_random.ts";
@@ -44,7 +45,9 @@ export class StreamSimulation {
     const net = new SiteNet(clock);
     const random = new SeededRandom(seed);
     const delays = random.fork();
-    net.delay = () => delays.between(1, 30) / 10;
+    const isFar = (from: string, to: string) =>
+      !`${from}${to}`.includes("/client/") && processOf(from) !== processOf(to);
+    net.delay = (from, to) => isDistant(seed) && isFar(from, to) ? distantDelay(delays) : delays.between(1, 30) / 10;
     const fail = (error: unknown) => void (this.failure ??= error);
     this.environment = {
       ...{ clock, net, random, fail },
