@@ -13,6 +13,7 @@ import { hostPort } from "../../../protocol/addresses.ts";
 import { errorFrame, infoFrame } from "../../wire/frames.ts";
 import { type Client, type ClientHost, ClientSession } from "../clients/mod.ts";
 import { ConnectionRate } from "./connection_rate.ts";
+import { HandshakeQueue } from "./handshake_queue.ts";
 import { acceptHandshake } from "./tls_handshake.ts";
 import { ProxiedConnection } from "./proxied_connection.ts";
 import { newNonce } from "../identity.ts";
@@ -37,6 +38,7 @@ export interface AcceptingServer extends ClientHost {
 export type Handshake = (connection: Connection) => Promise<Connection | undefined>;
 
 export class ClientAcceptor {
+  readonly handshakes: HandshakeQueue;
   readonly #listener: Listener;
   readonly #server: AcceptingServer;
   readonly #rate: ConnectionRate;
@@ -52,6 +54,7 @@ export class ClientAcceptor {
     this.#listener = listener;
     this.#server = server;
     this.#handshake = handshake;
+    this.handshakes = new HandshakeQueue(server.clock);
     this.#rate = new ConnectionRate(server.clock, server.log);
     this.#refusals = new LimitedLog(server.log, server.clock, "refused connections");
     this.#accepting = this.#accept();
@@ -146,6 +149,7 @@ export class ClientAcceptor {
   async #secure(id: number, connection: Connection, nonce: string): Promise<void> {
     this.#arriving.add(connection);
     try {
+      await this.handshakes.admit(connection);
       const handshake = await acceptHandshake(connection, {
         network: this.#server.network,
         clock: this.#server.clock,

@@ -90,6 +90,7 @@ export class WebSocketPort {
   async #letIn(connection: Connection): Promise<Connection | undefined> {
     const { options, network, limits, loginBuffers, handshakes, violations } = this.#server;
     const { tls, compression = false, handshakeTimeout = HANDSHAKE_TIMEOUT, cookies, ...rules } = options.webSocket!;
+    if (tls !== undefined) await this.acceptor.handshakes.admit(connection);
     const secured = tls === undefined
       ? connection
       : await secure(connection, { network, handshakes, tls: { timeout: handshakeTimeout, ...tls } });

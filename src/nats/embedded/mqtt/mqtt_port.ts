@@ -218,7 +218,10 @@ export class MqttPort implements MqttHost, ClientPort {
     const tls = usesTls ? this.options.tls : undefined;
     if (tls === undefined) this.accept(connection);
     else if (!this.#rate.admits(tls.connectionRateLimit ?? 0)) void connection.close();
-    else this.accept(await secure(connection, { network, handshakes, tls }));
+    else {
+      await this.acceptor.handshakes.admit(connection);
+      this.accept(await secure(connection, { network, handshakes, tls }));
+    }
     return undefined;
   }
 
