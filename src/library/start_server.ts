@@ -71,6 +71,7 @@ export async function startServer(flags: ServerFlags = {}, extras: ServerExtras 
     host.system.passwords.close();
     await log.close();
   };
+  files.starting();
   const starting = serve(options, { ...host, registry });
   try {
     const server = await Promise.race([starting, failure.promise]);

@@ -66,6 +66,7 @@ export async function startMonitor(
     return {
       url: `${scheme}://${hostPort(shownHost(nats.httpHost), server.address.port)}`,
       async reload(changed) {
+        login?.reload(changed);
         const before = tls;
         const now = before && tlsFiles(changed, files);
         if (before?.certificate === now?.certificate && before?.key === now?.key) return;

@@ -49,13 +49,20 @@ interface LoginDependencies {
 export class PageLogin {
   readonly #deps: LoginDependencies;
   readonly #sessions: PageSessions;
+  #nats: Options["nats"];
   #checks = 0;
   /** Until this time NATS is known to refuse wrong passwords. A server without users would admit anybody. */
   #guardedUntil: Millis = 0;
 
   constructor(deps: LoginDependencies) {
     this.#deps = deps;
+    this.#nats = deps.options.nats;
     this.#sessions = new PageSessions(deps.system.clock, deps.system.random);
+  }
+
+  reload(nats: Options["nats"]): void {
+    this.#nats = nats;
+    this.#guardedUntil = 0;
   }
 
   close(): void {
@@ -106,7 +113,12 @@ export class PageLogin {
 
   async #isGuarded(user: string): Promise<boolean> {
     const { clock, random } = this.#deps.system;
-    if (clock.now() < this.#guardedUntil) return true;
+    const nats = this.#nats;
+    // A probe with a wrong password is logged as an error, so it is made only if the configuration does not tell.
+    const hasPassword = [nats, ...nats.users].some((each) => each.user === user && each.password !== "");
+    if ((hasPassword && this.#deps.options.streaming.natsServer === "") || clock.now() < this.#guardedUntil) {
+      return true;
+    }
     const wrong = await this.#connect({ user, password: new Nuid(random).next() });
     if (wrong === undefined) this.#guardedUntil = clock.now() + GUARD_MEMORY;
     else await wrong.close();

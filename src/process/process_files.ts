@@ -6,9 +6,11 @@ import type { RunningServer } from "../compose/mod.ts";
 import { hostPort } from "../protocol/addresses.ts";
 import {
   isAnyHost,
+  isRunning,
   machineAddresses,
   processId,
   programName,
+  readText,
   removeFile,
   writeText,
   writeTextAtomically,
@@ -21,19 +23,24 @@ export class ProcessFiles {
   readonly #log: Log;
   #options: Options;
   #portsFile: string | undefined;
+  #hasPid = false;
 
   constructor(options: Options, log: Log) {
     this.#options = options;
     this.#log = log;
   }
 
-  /**
-   * Writes the pid file. This happens after the port is bound, so that a second server started by mistake leaves the
-   * file alone, and before waiting for peers. Throws StartFailed, because an operator needs the file to stop the
-   * server.
-   */
+  /** Writes the pid file before any port opens, unless it names a running process: this may be a second server. */
+  starting(): void {
+    const { pidFile } = this.#options.nats;
+    let owner = 0;
+    if (pidFile !== "") attempt(pidFile, () => owner = Number(readText(pidFile)));
+    this.#hasPid = !isRunning(owner) && this.#writePid() === undefined;
+  }
+
+  /** The port is bound, so the pid file is this server's. Throws StartFailed: an operator needs it to stop the server. */
   listening(): void {
-    const problem = this.#writePid();
+    const problem = this.#hasPid ? undefined : this.#writePid();
     if (problem !== undefined) throw new StartFailed(problem, 1, { isWholeLine: true });
   }
 

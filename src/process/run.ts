@@ -87,6 +87,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   });
   // Signals are addressed by this name, and would end the process before they are handled.
   nameProcess();
+  files.starting();
   const host = hostOf({ options, log, files, onFatal: (_reason, code) => ended.resolve(code) });
   const reload = async () => {
     const refusal = running === undefined ? "the server is still starting" : await reloader.reload(running);

@@ -220,6 +220,14 @@ function programOf(pid: string): string {
   }
 }
 
+export function isRunning(pid: number): boolean {
+  try {
+    return pid > 0 && process.kill(pid, 0);
+  } catch (error) {
+    return (error as { code?: string }).code === "EPERM";
+  }
+}
+
 /** Sends a signal to another process, for `-sl`. Throws node's or Deno's error. */
 export function sendSignal(
   pid: number,

@@ -203,6 +203,14 @@ scenario("a pid file that cannot be written fails start-up", async (fixture) => 
   assert.ok(server.lines.at(-1)!.endsWith(`[FTL] Could not write pidfile: ${problem}`), server.tail());
 });
 
+scenario("the pid file replaces a stale one before the port opens", async (fixture) => {
+  using taken = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  Deno.writeTextFileSync(`${fixture.folder}/f.pid`, "999999999");
+  const server = fixture.launch(["-a", "127.0.0.1", "-p", String(taken.addr.port), "-P", "f.pid"]);
+  assert.equal(await server.exit(), 1);
+  assert.equal(read(fixture, "f.pid"), String(server.pid));
+});
+
 scenario("a second server that is started by mistake leaves the pid file alone", async (fixture) => {
   const { server, url } = await fixture.server(["-P", "f.pid"]);
   const second = fixture.launch(["-a", "127.0.0.1", "-p", new URL(url).port, "-P", "f.pid"]);

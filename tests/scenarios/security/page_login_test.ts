@@ -49,6 +49,19 @@ async function post(base: string, path: string, { body = {}, headers = {} }: Ask
   return { status: response.status, cookie, json: await response.json() };
 }
 
+scenario("a correct sign-in logs no error, and none succeeds once the users are gone", async (fixture) => {
+  const { base } = await guarded(fixture);
+  const [server] = fixture.servers;
+  const login = async (password: string) => (await post(base, "login", { body: { user: "op", password } })).status;
+  assert.equal(await login("secret"), 200);
+  await server!.line(/has signed in/);
+  assert.deepEqual(server!.lines.filter((line) => line.includes("[ERR]")), []);
+  Deno.writeTextFileSync(`${fixture.folder}/users.conf`, "streaming { page_login: true }");
+  server!.signal("SIGHUP");
+  await server!.line(/Reloaded server configuration/);
+  assert.equal(await login("any"), 403);
+});
+
 scenario("only users can sign in, other sites cannot, and NATS permissions apply", async (fixture) => {
   const { client, base } = await guarded(fixture);
   await client.publishMany("orders", 5);
