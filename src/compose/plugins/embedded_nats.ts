@@ -242,7 +242,8 @@ function openBuses(server: NatsServer, options: Options, role: string): [Message
   if (nats.jetstream && role.startsWith("raft")) {
     return [server.localBuses.openForRaft(`_NSS-${clusterId}-${role}`, `_STAN.raft.${clusterId}.`)];
   }
-  const open = (name: string) => server.openBus(`_NSS-${clusterId}-${name}`, true);
+  // The Go server lists its own connections as clients. The tools of JetStream expect none, as on nats-server.
+  const open = (name: string) => server.openBus(`_NSS-${clusterId}-${name}`, !nats.jetstream);
   return [open(role), ...(IDLE_ROLES.get(role) ?? []).map(open)];
 }
 

@@ -14,12 +14,11 @@ const SEALED = { max_age: 0, discard: "new", deny_delete: true, deny_purge: true
  * The configuration that is in effect. Unlike nats-server's, it has `subjects` and `duplicate_window` even if they are
  * empty, because programs written for earlier releases read them.
  */
-export function shownStreamConfig(config: StreamConfig, mayCompress = true): object {
+export function shownStreamConfig(config: StreamConfig): object {
   const { republish } = config;
   return {
     ...config,
     ...(config.sealed && SEALED),
-    compression: mayCompress ? config.compression : "none",
     allow_msg_ttl: config.allow_msg_ttl === true,
     republish: republish && { ...republish, src: republish.src || ">" },
     consumer_limits: config.consumer_limits ?? {},

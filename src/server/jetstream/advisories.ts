@@ -65,10 +65,11 @@ export class Advisories {
     this.#deps = deps;
   }
 
-  /** Describes the client of the request that is being received, if the audit has a subscriber. */
-  auditedClient(): object | undefined {
+  /** Describes the client of the request that is being received, if an advisory may name it. */
+  clientOf(replyType: string | undefined): object | undefined {
     const { bus } = this.#deps;
-    return bus.isHeard?.(AUDIT) === true ? bus.requester?.() : undefined;
+    const isTransfer = replyType === "stream_snapshot_response" || replyType === "stream_restore_response";
+    return isTransfer || (replyType !== "" && bus.isHeard?.(AUDIT) === true) ? bus.requester?.() : undefined;
   }
 
   audit({ request, client = {}, ...rest }: AuditedRequest): void {
@@ -107,8 +108,8 @@ export class Advisories {
   }
 
   /** The start or the end of a backup or a restore. */
-  transfer(stream: string, step: TransferStep, facts: object): void {
-    this.#publish(`STREAM.${step.toUpperCase()}.${stream}`, step, { stream, client: {}, ...facts });
+  transfer(stream: string, step: TransferStep, facts: object, client: object = {}): void {
+    this.#publish(`STREAM.${step.toUpperCase()}.${stream}`, step, { stream, client, ...facts });
   }
 
   /** A stream or one of its consumers has a new leader, or none. The system account gets a copy. */

@@ -17,6 +17,7 @@ import { apiTime } from "./read/stored_copy.ts";
 import { clusterInfo, streamInfo } from "./api/stream_info.ts";
 import { messagesOf } from "./api/streams.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import { shownStreamConfig } from "../../protocol/jetstream/mod.ts";
 
 /** The options of `/jsz`. `consumers` implies `streams`, which implies `accounts`. */
 export interface PageQuery {
@@ -205,7 +206,7 @@ async function streamDetails(
       name: config.name,
       created: apiTime(created),
       ...placement,
-      ...(options.config ? { config } : {}),
+      ...(options.config ? { config: shownStreamConfig(config) } : {}),
       state,
       ...(consumerDetails.length === 0 ? {} : { consumer_detail: consumerDetails }),
       ...origins,

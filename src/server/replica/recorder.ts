@@ -219,11 +219,6 @@ export class Recorder {
     if (messages instanceof CompressedLog) messages.compresses = isOn;
   }
 
-  compresses(channel: string): boolean {
-    const messages = this.#channels.get(channel)?.messages;
-    return messages instanceof CompressedLog && messages.compresses;
-  }
-
   /** Records the intent to move a message, so that recovery can complete a move that a crash interrupted. */
   announceCopy(original: Original, copy: { readonly channel: string; readonly sequence: Sequence }): void {
     this.setMetadata(original.channel, copyKey(original), `${copy.sequence} ${copy.channel}`);

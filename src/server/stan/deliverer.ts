@@ -319,13 +319,17 @@ export class Deliverer {
 
   /**
    * STAN clients ignore headers, so a message that exceeds `maxPayload`, such as a dead letter, is sent without them.
+   * A stream takes messages of `maxPayload`, which exceed it with their envelope.
    */
   #publish({ inboxBytes, channel }: Subscription, buffer: Uint8Array, start: number, end: number): boolean {
     const provenance = channel.stream && this.#provenanceOf(channel.name);
     if (this.#bus.publish(inboxBytes, buffer, start, end, provenance)) return true;
     if (end - start <= this.#bus.maxPayload) return false;
     const shorter = withoutHeaders(buffer.subarray(start, end));
-    return this.#bus.publish(inboxBytes, shorter, 0, shorter.length, provenance);
+    if (this.#bus.publish(inboxBytes, shorter, 0, shorter.length, provenance)) return true;
+    return channel.stream !== undefined &&
+      this.#bus.publishAs?.(inboxBytes, inboxBytes, new Uint8Array(0), shorter, 0, 0, shorter.length, provenance) ===
+        true;
   }
 
   /** A channel that backs a stream has the stream's subject as its name. */

@@ -42,10 +42,10 @@ Deno.test("a compressed stream takes less space, and shows clients the same as a
   assert.ok(bytesOnDisk(server.disk, "$JS.A") < bytesOnDisk(server.disk, "$JS.B") / 5);
 });
 
-Deno.test("a stream in a STAN channel is not compressed, and says so", async () => {
+Deno.test("a stream in a STAN channel reports its setting, and keeps its files readable by the Go server", async () => {
   const server = await new StandaloneStreams().start();
   const { config } = await server.set("CREATE", { name: "orders", compression: "s2" });
-  assert.equal(config.compression, "none");
+  assert.equal(config.compression, "s2");
   await server.request("orders", TEXT);
   await server.stop();
   assert.ok(bytesOnDisk(server.disk, "orders") > TEXT.length);

@@ -1,6 +1,6 @@
 /** The server's state, as the pages read it. */
 import type { Account } from "../delivery/mod.ts";
-import type { Address } from "../../../ports/network.ts";
+import type { Address, Network } from "../../../ports/network.ts";
 import type { Client } from "../clients/mod.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ClosedClients } from "./closed_clients.ts";
@@ -20,6 +20,7 @@ export interface ShownServer {
   readonly options: EmbeddedNatsOptions;
   readonly limits: Limits;
   readonly clock: Clock;
+  readonly network: Pick<Network, "certificates">;
   /** The address of the client port. */
   readonly address: Address;
   /** `undefined` without a WebSocket port. */

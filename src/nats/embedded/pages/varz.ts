@@ -20,7 +20,13 @@ export function varz(server: ShownServer): unknown {
     ...counters(server),
     ...tail(server),
     ...added,
+    ...certificateEnd(server, server.options.tls),
   };
+}
+
+function certificateEnd({ network }: ShownServer, tls: { readonly certificate?: string } | undefined) {
+  const [own] = tls?.certificate === undefined ? [] : network.certificates(tls.certificate);
+  return own && { tls_cert_not_after: timeText(own.validUntil) };
 }
 
 function identity(server: ShownServer) {
@@ -80,10 +86,12 @@ function clusterView(server: ShownServer) {
     ...(urls.length > 0 ? { urls } : {}),
     tls_timeout: (cluster?.tls?.timeout ?? 2_000) / 1_000,
     ...(cluster?.tls === undefined ? {} : { tls_required: true, tls_verify: true }),
+    ...certificateEnd(server, cluster?.tls),
   };
 }
 
-function leafView({ options: { leafNodes }, leaves: { address } }: ShownServer) {
+function leafView(server: ShownServer) {
+  const { options: { leafNodes }, leaves: { address } } = server;
   const { port, remotes = [] } = leafNodes ?? {};
   return {
     ...(port === undefined || address === undefined ? {} : {
@@ -91,6 +99,7 @@ function leafView({ options: { leafNodes }, leaves: { address } }: ShownServer) 
       ...(port.authorization.timeout === undefined ? {} : { auth_timeout: port.authorization.timeout / 1_000 }),
       ...(port.tls === undefined ? {} : { tls_timeout: (port.tls.timeout ?? 2_000) / 1_000, tls_required: true }),
       ...(demandsCertificates(port.tls) ? { tls_verify: true } : {}),
+      ...certificateEnd(server, port.tls),
     }),
     ...(remotes.length === 0 ? {} : { remotes: remotes.map(remoteView) }),
   };
@@ -109,7 +118,8 @@ function remoteView({ account = "$G", urls, tls, denyExports = [], denyImports =
   };
 }
 
-function mqttView({ options: { mqtt: options }, mqtt }: ShownServer) {
+function mqttView(server: ShownServer) {
+  const { options: { mqtt: options }, mqtt } = server;
   if (options === undefined || mqtt === undefined) return {};
   const { host, authorization: { noAuthUser, timeout }, tls, ackWait, maxAckPending } = options;
   return {
@@ -117,12 +127,14 @@ function mqttView({ options: { mqtt: options }, mqtt }: ShownServer) {
     ...(noAuthUser === undefined ? {} : { no_auth_user: noAuthUser }),
     ...(timeout === undefined ? {} : { auth_timeout: timeout / 1_000 }),
     ...(tls?.verifyAndMap === true ? { tls_map: true } : {}),
+    ...certificateEnd(server, tls),
     ...(ackWait === 0 ? {} : { ack_wait: nanosOf(ackWait) }),
     max_ack_pending: maxAckPending,
   };
 }
 
-function webSocketView({ options: { webSocket, authorization }, webSocketAddress }: ShownServer) {
+function webSocketView(server: ShownServer) {
+  const { options: { webSocket, authorization }, webSocketAddress } = server;
   if (webSocket === undefined || webSocketAddress === undefined) return {};
   const { host, advertise, authorization: own = authorization, handshakeTimeout = 0, tls } = webSocket;
   const { allowedOrigins = [], sameOrigin, compression, cookies } = webSocket;
@@ -135,6 +147,7 @@ function webSocketView({ options: { webSocket, authorization }, webSocketAddress
     ...(own?.timeout === undefined ? {} : { auth_timeout: own.timeout / 1_000 }),
     ...(tls === undefined ? { no_tls: true } : {}),
     ...(tls?.verifyAndMap === true ? { tls_map: true } : {}),
+    ...certificateEnd(server, tls),
     ...(sameOrigin === true ? { same_origin: true } : {}),
     ...(allowedOrigins.length === 0 ? {} : { allowed_origins: allowedOrigins }),
     ...(compression === true ? { compression: true } : {}),

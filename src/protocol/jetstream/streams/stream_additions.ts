@@ -14,7 +14,7 @@ export type RepublishRule = SubjectRule & { readonly headers_only?: true };
 
 export interface StreamAdditions {
   readonly metadata?: Readonly<Record<string, string>>;
-  /** As requested. Replies say `none` unless it is in effect: see `stream_compression.ts`. */
+  /** As requested. `stream_compression.ts` says when it is in effect. */
   readonly compression: "none" | "s2";
   readonly first_seq?: number;
   /** Changes a message's subject before the message is stored. */

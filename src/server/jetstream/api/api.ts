@@ -74,7 +74,7 @@ export interface ApiRequest {
   readonly reply: Uint8Array;
   /** For the audit advisory and the log. */
   readonly subject?: string;
-  /** For the audit advisory. */
+  /** For advisories. */
   readonly client?: object | undefined;
   /** Unknown fields are ignored. */
   readonly isLenient?: boolean | undefined;
@@ -128,6 +128,7 @@ function isStepDown(value: object): value is StepDown {
 }
 
 export interface ApiDependencies {
+  readonly serverName?: string;
   readonly bus: MessageBus;
   readonly publisher: Pick<Publisher, "flush" | "drain" | "replies">;
   readonly outbound: Pick<Outbound, "leading">;
@@ -242,7 +243,7 @@ export class Api {
     const route = routeOf(this.#operations, subject.slice(prefix.length));
     const size = payloadEnd - payloadStart;
     const text = size > JSON_LENGTH_MAX ? "" : decodeText(buffer, payloadStart, payloadEnd).trim();
-    const client = route?.operation.replyType === "" ? undefined : this.#advisories.auditedClient();
+    const client = this.#advisories.clientOf(route?.operation.replyType);
     const headers = message.headersStart === payloadStart ? "" : decodeText(buffer, message.headersStart, payloadStart);
     const options = { isLenient: this.#deps.isLenient, isClientsOnly: headers.includes(`\n${CLIENTS_ONLY_HEADER}:`) };
     const request = { names: route?.names ?? [], text, reply, subject, client, ...options };
@@ -377,7 +378,7 @@ export class Api {
   }
 
   #publish(type: string, { names, reply, subject = "", text, client }: ApiRequest, result: object): void {
-    const { bus, journal } = this.#deps;
+    const { bus, journal, serverName = "" } = this.#deps;
     const response = this.#jsonOf(type, result);
     const bytes = encoder.encode(response);
     const stored = "message" in result ? result.message as { readonly subject: string } : undefined;
@@ -387,7 +388,7 @@ export class Api {
     else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length, provenance);
     // The audit advisory must not reveal messages to its subscribers.
     if (stored !== undefined) return;
-    this.#advisories.audit({ server: journal.nodeId, client, subject, request: text, response });
+    this.#advisories.audit({ server: journal.nodeId || serverName, client, subject, request: text, response });
   }
 
   #jsonOf(type: string, result: object): string {

@@ -42,7 +42,7 @@ export async function streamInfo(
   return {
     ...list?.paging,
     config: {
-      ...shownStreamConfig(config, stores.recorder.compresses(channel.name)),
+      ...shownStreamConfig(config),
       // A promoted mirror has subjects.
       ...(config.mirror !== undefined && omitsSubjects && { subjects: undefined }),
     },

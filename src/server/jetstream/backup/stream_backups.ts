@@ -75,7 +75,7 @@ export class StreamBackups {
     // Both take the stream's state in this turn.
     const transfer = new SnapshotTransfer(this.#deps, channel, { ...options, consumers });
     const { config, state } = await streamInfo(this.#deps, channel, undefined) as { config: object; state: object };
-    this.#start(transfer, "snapshot", channel.stream.config.name, { state });
+    this.#start(transfer, "snapshot", channel.stream.config.name, request, { state });
     return { config, state };
   }
 
@@ -89,18 +89,24 @@ export class StreamBackups {
     if (refusal !== undefined) return refusal;
     if (this.#transfers.size >= TRANSFERS_MAX) return restoreFailed(TOO_MANY);
     const transfer = new RestoreTransfer(this.#deps, this.#loader, config);
-    this.#start(transfer, "restore", config.name);
+    this.#start(transfer, "restore", config.name, request);
     return { deliver_subject: transfer.subject };
   }
 
-  #start(transfer: Transfer, kind: "snapshot" | "restore", stream: string, facts: object = {}): void {
+  #start(
+    transfer: Transfer,
+    kind: "snapshot" | "restore",
+    stream: string,
+    { client }: ApiRequest,
+    facts: object = {},
+  ): void {
     const { advisories, clock } = this.#deps;
     const start = apiTime(clock.wall());
     this.#transfers.add(transfer);
-    advisories.transfer(stream, `${kind}_create`, facts);
+    advisories.transfer(stream, `${kind}_create`, facts, client);
     void transfer.run().then((outcome) => {
       this.#transfers.delete(transfer);
-      advisories.transfer(stream, `${kind}_complete`, { start, end: apiTime(clock.wall()), ...outcome });
+      advisories.transfer(stream, `${kind}_complete`, { start, end: apiTime(clock.wall()), ...outcome }, client);
     });
   }
 }

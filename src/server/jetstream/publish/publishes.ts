@@ -24,13 +24,7 @@ import {
 import { accountOfChannel } from "../../../protocol/jetstream/account_channels.ts";
 import { runAtOnce, StepBudget, type Steps } from "../../../protocol/steps.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
-import {
-  firstRefusalOfBatch,
-  isIndexed,
-  type Machine,
-  type Stream,
-  type StreamChannel,
-} from "../../../streaming/mod.ts";
+import { firstRefusalOfBatch, type Machine, type Stream, type StreamChannel } from "../../../streaming/mod.ts";
 import type { TakeLate } from "../../failover/mod.ts";
 import { copyOf, type PlainReplies, PublishBatch, type Publisher } from "../../publish/mod.ts";
 import type { Advisories } from "../advisories.ts";
@@ -59,8 +53,6 @@ const TOO_MANY_WAITING = notStored("too many publishes are waiting");
 const DUPLICATE_SUFFIX = encoder.encode(', "duplicate": true}');
 const NONE = new Uint8Array(0);
 const CLOSING_BRACE = 0x7d;
-/** An upper bound on what a STAN delivery adds to a message's subject, headers and data. */
-const STAN_ENVELOPE_BYTES = 64;
 /** What nats-server's size formula adds to a message's subject, headers and data. */
 const RECORD_OVERHEAD_BYTES = 30;
 /** The work of subscribing to a subject, in the items of a {@link StepBudget}. */
@@ -347,7 +339,7 @@ export class StreamPublishes implements PlainReplies {
   #refusalOf(stream: Stream, message: Inbound): ApiError | undefined {
     const { config, contents } = stream;
     const { sealed, max_msg_size: maxSize } = config;
-    const { headersStart, payloadStart, payloadEnd, subjectStart, subjectEnd } = message;
+    const { headersStart, payloadStart, payloadEnd } = message;
     const size = payloadEnd - headersStart;
     if (sealed) return ApiErrors.streamSealed;
     if (stream.isOffline === true) return STREAM_OFFLINE;
@@ -355,10 +347,7 @@ export class StreamPublishes implements PlainReplies {
       return notStored("the stream's messages could not be read when the server started");
     }
     if (payloadStart - headersStart > MAX_HEADER_BYTES) return ApiErrors.headersTooLarge;
-    // STAN clients can subscribe to a channel-backed stream, so the message must fit into a STAN delivery.
-    const isDeliverable = isIndexed({ stream }) ||
-      size + subjectEnd - subjectStart + STAN_ENVELOPE_BYTES <= this.#deps.bus.maxPayload;
-    return (maxSize > 0 && size > maxSize) || !isDeliverable ? ApiErrors.messageTooLarge : undefined;
+    return maxSize > 0 && size > maxSize ? ApiErrors.messageTooLarge : undefined;
   }
 
   committed(batch: PublishBatch, outcomes: readonly Outcome[]): void {
