@@ -72,6 +72,8 @@ export const LONG_FILES: readonly string[] = [
   "tests/scenarios/nats/mesh_test.ts",
   "tests/scenarios/nats/nats_client_load_test.ts",
   "tests/scenarios/odd_names_test.ts",
+  "tests/scenarios/operations/findings_test.ts",
+  "tests/scenarios/operations/remedies_test.ts",
   "tests/scenarios/operations/administration_test.ts",
   "tests/scenarios/operations/backup_test.ts",
   "tests/scenarios/operations/jetstream_backup_test.ts",

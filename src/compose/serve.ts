@@ -14,6 +14,7 @@ import { storeWarnings } from "./store_warnings.ts";
 import { type Plugins, pluginsOf, type ProcessScope, StreamingHost } from "./streaming_host.ts";
 import { watchCertificates } from "./wiring/nats/certificate_warnings.ts";
 import { MemoryBudget } from "../protocol/memory_budget.ts";
+import { settingDigests } from "./setting_digests.ts";
 
 export { VERSION };
 export type { Host, RunningServer };
@@ -91,7 +92,7 @@ class Serving implements RunningServer {
     }
     const nats = first.lifecycle.nats = await registry.get("bus", choice.bus).start(options, system);
     if (nats.account !== undefined) first.report("store", "warning", storeWarnings(options, this.#host));
-    this.#watchCertificates(options);
+    this.#watchConfiguration(options);
     nats.answerWith?.((path, query) => this.#streaming.monitoring.natsPage(path, query));
     if (!isForced) this.#monitor = await this.#host.monitor((path, query, address) => this.page(path, query, address));
     nats.onMetaRequest?.((request) => this.#streaming.metaRequest(request));
@@ -116,7 +117,7 @@ class Serving implements RunningServer {
     if (nats?.account !== undefined) await server?.setAccount(nats.account);
     await this.#monitor?.reload?.(options.nats);
     await this.#streaming.reload(options);
-    this.#watchCertificates(options);
+    this.#watchConfiguration(options);
     this.#streaming.monitoring.startupProblems.report("reload", []);
   }
 
@@ -125,9 +126,9 @@ class Serving implements RunningServer {
     this.#streaming.monitoring.startupProblems.report("reload", [{ level: "warning", text }]);
   }
 
-  #watchCertificates({ nats, streaming }: Options): void {
-    if (streaming.natsServer !== "") return;
-    const invalid = this.#streaming.invalidCertificates = watchCertificates(nats, this.#host.system);
+  #watchConfiguration(options: Options): void {
+    if (options.streaming.cluster.clustered) this.#streaming.settingDigests = settingDigests(options);
+    const invalid = watchCertificates(options, this.#host.system);
     const problems = () => invalid().map((text) => ({ level: "warning" as const, text }));
     this.#streaming.monitoring.startupProblems.watch("certificates", problems);
   }

@@ -66,7 +66,8 @@ export class StreamingHost {
   readonly lifecycle: Lifecycle;
   readonly monitoring: Monitoring;
   isLameDuck = false;
-  invalidCertificates: () => readonly string[] = () => [];
+  /** Set in a cluster. */
+  settingDigests: Readonly<Record<string, string>> | undefined;
   readonly #scope: ProcessScope;
   readonly #host: Host;
   readonly #choice: Choice;
@@ -309,6 +310,7 @@ export class StreamingHost {
         ...(streaming.administration ? { administration: () => import("../server/admin/mod.ts") } : {}),
         leaves: () => nats.leaves,
         processWarnings: (isLeading) => this.#processWarnings(isLeading),
+        settingDigests: () => this.settingDigests,
         restoreEnded: () => void this.#jetstream.applyDeclarations(),
         diagnose: (scope) => this.monitoring.diagnose(scope),
         ...await this.#jetstream.load(nats),
@@ -362,13 +364,13 @@ export class StreamingHost {
     this.#host.onFatal(reason, code);
   }
 
-  /** A leader reports its own certificates with its start-up problems. */
+  /** A follower sends its configuration problems to the leader as alarms. */
   #processWarnings(isLeading: boolean): string[] {
     const isFollower = this.options.streaming.cluster.clustered && !isLeading;
     return [
       ...this.options.process.restoreMode === true ? [RESTORE_MODE] : [],
       ...this.isLameDuck ? [LAME_DUCK] : [],
-      ...isFollower ? this.invalidCertificates().map((text) => `the certificate ${text}`) : [],
+      ...isFollower ? this.monitoring.startupProblems.all.map(({ text }) => `configuration: ${text}`) : [],
     ];
   }
 }

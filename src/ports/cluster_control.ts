@@ -130,6 +130,15 @@ export interface ClusterPage {
   readonly log_bytes: number;
   /** Problems for operators. Every node that is in contact with the leader shows the same. */
   readonly alarms: readonly string[];
+  /** Only the leader compares the nodes' settings. Absent if they agree. */
+  readonly differences?: readonly Difference[];
   /** Why clients are not served although there is a leader. */
   readonly failure?: string;
+}
+
+/** A setting on which nodes disagree. */
+export interface Difference {
+  readonly setting: string;
+  /** The nodes of each group agree. The largest group comes first. */
+  readonly groups: readonly (readonly string[])[];
 }

@@ -128,6 +128,8 @@ export interface HealthProblems {
   /** Why clients are not served or nothing is stored; empty if the server works. */
   readonly failure: string;
   readonly warnings: readonly string[];
+  /** By name, digests of the settings that the nodes of a cluster should share. */
+  readonly settings?: Readonly<Record<string, string>>;
 }
 
 /** Receives the messages that are fetched from other nodes. */

@@ -3,6 +3,7 @@ import type { ClusterPage, Role } from "../ports/journal.ts";
 import type { MembershipAt, PeerStatus } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
 import type { Assembly } from "./assembly.ts";
+import type { Difference } from "../ports/cluster_control.ts";
 
 export interface RaftJournalStatus {
   readonly role: Role;
@@ -38,6 +39,7 @@ export interface RaftJournalStatus {
   readonly different: readonly string[];
   /** Problems for operators. */
   readonly alarms: readonly string[];
+  readonly differences: readonly Difference[];
   readonly failure: string;
   /** The members that do not respond to the leader, with the seconds since their last contact. */
   readonly silent: readonly (readonly [id: string, seconds: number])[];
@@ -74,6 +76,7 @@ export function statusOf(
     },
     peers,
     different,
+    differences: running?.alarms.differences ?? [],
     ...(running?.alarms.present ?? { alarms: [], failure: "", silent: [] }),
   };
 }
@@ -105,6 +108,7 @@ export function describe(status: RaftJournalStatus): ClusterPage {
     snapshot_index: status.snapshotIndex,
     log_bytes: status.logBytes,
     alarms: status.alarms,
+    ...status.differences.length > 0 && { differences: status.differences },
     ...(status.failure === "" ? {} : { failure: status.failure }),
   };
 }

@@ -173,6 +173,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     memoryWarnings: () => memoryWarnings(budget, machine.state),
     leaves: deps.leaves,
     processWarnings: deps.processWarnings,
+    settingDigests: deps.settingDigests,
   });
   const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, memory: budget };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);

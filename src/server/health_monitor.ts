@@ -10,11 +10,13 @@ import { type Store, StoreFailed } from "../ports/store.ts";
 import { fits, isLow as isLowOnRoom, type Room } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
-import { type Durable, durablesOf, type Machine, missedBy } from "../streaming/mod.ts";
+import { type Channel, type Durable, durablesOf, type Machine, missedBy, unclaimedOf } from "../streaming/mod.ts";
 import type { Recorder } from "./replica/mod.ts";
 import type { RefusedPublishes } from "./publish/mod.ts";
 import { Pauses } from "../ports/time_slices.ts";
 import { sharedDomains } from "./shared_domains.ts";
+import { DiskForecast } from "./disk_forecast.ts";
+import { channelLabel, streamLabel } from "../protocol/channel_labels.ts";
 
 /** A directory that this server writes to, with its disk's free space. */
 export interface Place extends DiskSpace {
@@ -36,6 +38,7 @@ export interface HealthDependencies {
   /** Whether the disks of the cluster admit messages of this size now. */
   readonly hasSpaceFor: (bytes: number) => boolean;
   readonly leaves?: (() => LeafLinks | undefined) | undefined;
+  readonly settingDigests?: (() => HealthProblems["settings"]) | undefined;
   readonly processWarnings?: ((isLeading: boolean) => readonly string[]) | undefined;
 }
 
@@ -50,18 +53,21 @@ const LACK_ON_MEMBER = /^no space left on the disk of node /;
 const MISSED_WARNING_DURATION: Millis = 3_600_000;
 /** The same for messages that a leaf connection has dropped. */
 const DROP_WARNING_DURATION: Millis = 300_000;
+const FORECAST_HOURS = 24;
 const POLL_INTERVAL: Millis = 20;
 
 interface Missed {
-  readonly durable: Durable;
+  readonly channel: Channel;
+  readonly subscriber: string;
   readonly count: number;
   readonly at: Millis;
 }
 
 export class HealthMonitor {
   readonly #deps: HealthDependencies;
+  readonly #forecasts = new Map<string, DiskForecast>();
   #storeError = "";
-  /** Keyed by channel, client, durable and queue name. */
+  /** Keyed by channel and subscriber. */
   #missed = new Map<string, Missed>();
 
   constructor(deps: HealthDependencies) {
@@ -70,6 +76,10 @@ export class HealthMonitor {
 
   /** Runs the periodic checks. */
   async look(): Promise<void> {
+    for (const { path, free } of this.places) {
+      if (!this.#forecasts.has(path)) this.#forecasts.set(path, new DiskForecast());
+      this.#forecasts.get(path)?.observe(free, this.#deps.clock.now());
+    }
     await this.#checkMissed();
     try {
       await this.#deps.store.reach?.();
@@ -104,6 +114,11 @@ export class HealthMonitor {
   }
 
   get present(): HealthProblems {
+    const settings = this.#deps.settingDigests?.();
+    return { ...this.#problems, ...settings && { settings } };
+  }
+
+  get #problems(): HealthProblems {
     const { refused, clock, machine, recorder } = this.#deps;
     const found = this.places;
     const full = found.find(isFull);
@@ -124,12 +139,26 @@ export class HealthMonitor {
       ...sharedDomains(leaves.connections(), machine.state),
     ];
     const memory = this.#deps.memoryWarnings?.() ?? [];
-    const own = [...low, ...memory, ...links, ...this.#deps.processWarnings?.(machine.leading) ?? []];
+    const own = [
+      ...low,
+      ...this.#fillingText(found),
+      ...memory,
+      ...links,
+      ...this.#deps.processWarnings?.(machine.leading) ?? [],
+    ];
     const warnings = [...own.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
     if (cause === "") return { failure: "", warnings };
     // Followers refuse no publishes.
     if (machine.leading) return { failure: this.#named(`Publishes are refused: ${cause}`), warnings };
     return { failure: "", warnings: [this.#named(`Nothing can be stored: ${cause}`), ...warnings] };
+  }
+
+  /** The directories are often on one disk, so only the first is named. */
+  #fillingText(places: readonly Place[]): string[] {
+    return places.filter((place) => !isLow(place)).flatMap(({ path }) => {
+      const hours = Math.ceil((this.#forecasts.get(path)?.timeLeft ?? Infinity) / 3_600_000);
+      return hours > FORECAST_HOURS ? [] : [`at its present growth, the disk of ${path} is full within ${hours} h`];
+    }).slice(0, 1);
   }
 
   #named(text: string): string {
@@ -143,15 +172,18 @@ export class HealthMonitor {
     const now = clock.now();
     const pauses = new Pauses(clock);
     const missed = new Map<string, Missed>();
+    const note = (channel: Channel, count: number, durable?: Durable) => {
+      if (count === 0) return;
+      const subscriber = durable === undefined ? "any consumer" : subscriberText(durable);
+      const key = JSON.stringify([channel.name, subscriber]);
+      const before = this.#missed.get(key);
+      missed.set(key, { channel, subscriber, count, at: before?.count === count ? before.at : now });
+    };
     for (const channel of machine.leading ? machine.state.channels.values() : []) {
+      note(channel, unclaimedOf(channel));
       if (channel.durables.size + channel.groups.size === 0) continue;
       for (const durable of durablesOf(channel)) {
-        const count = missedBy(durable, recorder.channels.get(channel.name)?.messages.first ?? 0);
-        if (count > 0) {
-          const key = JSON.stringify([channel.name, durable.clientId, durable.durableName, durable.queueName]);
-          const before = this.#missed.get(key);
-          missed.set(key, { durable, count, at: before === undefined || before.count < count ? now : before.at });
-        }
+        note(channel, missedBy(durable, recorder.channels.get(channel.name)?.messages.first ?? 0), durable);
         if (pauses.isDue) await pauses.pause();
       }
     }
@@ -162,12 +194,11 @@ export class HealthMonitor {
     const now = this.#deps.clock.now();
     const [first, ...others] = [...this.#missed.values()].filter(({ at }) => now - at < MISSED_WARNING_DURATION);
     if (first === undefined) return [];
-    const { durable, durable: { channel }, count: missed } = first;
+    const { subscriber, channel: { name, stream }, count: missed } = first;
     const more = others.length === 0 ? "" : `, and other durables missed messages too (${others.length})`;
     const messages = missed === 1 ? "1 message was" : `${missed} messages were`;
-    const stream = channel.stream?.config.name;
-    const place = stream === undefined ? `channel ${JSON.stringify(channel.name)}` : `stream ${JSON.stringify(stream)}`;
-    return [`${messages} removed from ${place} before delivery to ${subscriberText(durable)}${more}`];
+    const place = stream === undefined ? channelLabel(name) : streamLabel(stream.account, stream.config.name);
+    return [`${messages} removed from ${place} before delivery to ${subscriber}${more}`];
   }
 }
 

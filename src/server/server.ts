@@ -22,6 +22,7 @@ import {
   TimedPublishes,
   TimeRecorder,
   Timers,
+  withEvictions,
 } from "./replica/mod.ts";
 import { beforeFirstPublish, isBeyondCluster } from "./first_publish.ts";
 import type { JetStream } from "./jetstream/mod.ts";
@@ -213,7 +214,8 @@ export class StreamingServer {
   /** The values that only the metrics page shows. */
   get measures(): { publishing: Histogram; removals: Removals; refusals: RefusalCounts } {
     const { publisher, recorder } = this;
-    return { publishing: publisher.latency, removals: recorder.removals, refusals: publisher.refused.counts };
+    const removals = withEvictions(recorder.removals, this.machine.evictions);
+    return { publishing: publisher.latency, removals, refusals: publisher.refused.counts };
   }
 
   /** Shuts down gracefully, without notifying clients. Idempotent. */

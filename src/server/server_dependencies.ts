@@ -50,6 +50,7 @@ export interface ServerDependencies {
   readonly leaves?: () => LeafLinks | undefined;
   /** The warnings about the process around this server. A follower's reach the leader. */
   readonly processWarnings?: (isLeading: boolean) => readonly string[];
+  readonly settingDigests?: () => Readonly<Record<string, string>> | undefined;
   /** Called when a restore of streams has succeeded or failed. It may have deleted declared streams. */
   readonly restoreEnded?: () => void;
   /** Examines this server for the `doctor` command. */

@@ -21,6 +21,7 @@ export {
   CONDITIONS,
   conditionText,
   isStalled,
+  keepsFailing,
   nextFor,
   undeliveredTo,
 } from "./stan/subscription_condition.ts";

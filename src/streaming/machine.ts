@@ -47,12 +47,14 @@ import {
   Context,
   type Effect,
   emptyState,
+  type Evictions,
   isQuiescent,
   type MachineSettings,
   type State,
   type StoredMessages,
   type StreamChannel,
   type Subscription,
+  totalEvictions,
   type WakeKey,
 } from "./core/mod.ts";
 import { doDeferredStep, hasDeferredWork } from "./deferred_work.ts";
@@ -142,9 +144,18 @@ export class Machine {
     releaseRemoved(context, operation);
     if (channel?.stream !== undefined && outcome.kind !== "channel deleted") {
       afterStreamChange(context, channel, operation.kind);
+      totalEvictions(
+        context.evictions,
+        channel.stream,
+        operation.kind === "expire" || operation.kind === "remove messages",
+      );
     }
     this.state.digest = digestAfter(this.state, operation, outcome);
     return outcome;
+  }
+
+  get evictions(): Evictions {
+    return this.#changing.unreplicated.evictions;
   }
 
   /** Whether applying the operation without {@link prepare} could stall the server. */

@@ -29,6 +29,7 @@ export {
   namesOf,
   sharedDurable,
   startTime,
+  unclaimedOf,
 } from "./stan/mod.ts";
 export {
   accountState,
@@ -137,3 +138,4 @@ export {
 } from "./snapshot/mod.ts";
 export { counterBefore, isLeftByRestore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";
 export { needsMark, timeMarkRecords } from "./streams/mod.ts";
+export type { Evictions } from "./core/mod.ts";

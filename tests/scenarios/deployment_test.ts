@@ -313,10 +313,8 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
     'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="a"} 0x9 5x50',
     'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="b"} _x9 5x50',
   ],
-  StreamingSubscriptionFull: [
-    'nss_chan_subs_pending_count{channel="foo",client_id="me",is_offline="false"} 5',
-    'nss_chan_subs_max_inflight{channel="foo",client_id="me",is_offline="false"} 5',
-  ],
+  StreamingSubscriptionFull: ['nss_problem{code="max_ack_pending"} 1'],
+  StreamingQueueMissedMessages: ['nss_stream_missed_msgs_total{stream="JOBS"} _x9 5x50'],
   StreamingManyRedeliveries: ['nss_durable_redeliveries_total{channel="foo",durable_name="d"} 0+120x60'],
   StreamingDeadLetters: ['nss_chan_dead_letters_total{channel="foo",instance="a"} 0+1x60'],
   StreamingPublishSlow: [

@@ -54,18 +54,23 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Durable {{ $labels.durable_name }} {{ $labels.queue_name }} on {{ $labels.channel }} is {{ $value | humanizeDuration }} behind"
+          summary: "Durable {{ $labels.durable_name }} on {{ $labels.channel }} is {{ $value | humanizeDuration }} behind"
       - alert: StreamingDurableMissedMessages
         expr: max by (job, channel, client_id, durable_name, queue_name) ((nss_durable_missed_msgs_total unless nss_durable_missed_msgs_total offset 1h) or increase(nss_durable_missed_msgs_total[1h])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value | humanize }} messages of {{ $labels.channel }} were removed before delivery to durable {{ $labels.durable_name }} {{ $labels.queue_name }}"
+          summary: "{{ $value | humanize }} messages of {{ $labels.channel }} were removed before delivery to durable {{ $labels.durable_name }}"
+      - alert: StreamingQueueMissedMessages
+        expr: max by (job, account, stream) ((nss_stream_missed_msgs_total unless nss_stream_missed_msgs_total offset 1h) or increase(nss_stream_missed_msgs_total[1h])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Limits removed {{ $value | humanize }} jobs of {{ $labels.stream }}, which has no consumer for them"
       - alert: StreamingSubscriptionFull
-        expr: max by (job, channel, client_id, inbox) (nss_chan_subs_pending_count{is_offline="false"} >= nss_chan_subs_max_inflight)
+        expr: max by (job, about) (nss_problem{code="max_ack_pending"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.client_id }} is stalled at its in-flight limit on {{ $labels.channel }}"
+          summary: "{{ $labels.about }} is stalled at its in-flight limit"
       - alert: StreamingManyRedeliveries
         expr: sum by (job, channel, client_id, durable_name, queue_name) (rate(nss_durable_redeliveries_total[10m])) > 1
         for: 10m
@@ -165,7 +170,7 @@ groups:
           summary: "The memory budget is almost used up, or a stream is offline: doctor names what takes the memory"
       # Every other error and warning of `doctor` that lasts.
       - alert: StreamingProblem
-        expr: max by (job, code, about) (nss_problem{code!~"disk_low|memory_low|leaf_.*|source_.*|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
+        expr: max by (job, code, about) (nss_problem{code!~"disk_low|memory_low|max_ack_pending|leaf_.*|source_(failing|silent|lagging|missed)|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -4,6 +4,7 @@ import { kindOfAlarm } from "../../protocol/monitoring/alarm_kinds.ts";
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
+import { canStop } from "./restart_gate.ts";
 
 /** The part of the leader's reply that the table uses. `--json` prints all of it. */
 type ClusterView = Pick<ClusterPage, "leader" | "term" | "commit" | "members" | "alarms">;
@@ -82,7 +83,13 @@ const transfer: Verb = {
   },
 };
 
-export const cluster = operatorCommand("cluster", "Manage the nodes of a cluster", [info, add, remove, transfer]);
+export const cluster = operatorCommand("cluster", "Manage the nodes of a cluster", [
+  info,
+  canStop,
+  add,
+  remove,
+  transfer,
+]);
 
 async function look(call: Invocation): Promise<ClusterView> {
   return (await call.admin.ask<{ cluster: ClusterView }>("cluster.info", {})).cluster;

@@ -14,7 +14,7 @@ import { durationOf, type Invocation, singleCommand } from "./operator_command.t
 import { shown } from "./table.ts";
 
 /** The exit code if there is an error or a warning. */
-const UNHEALTHY = 3;
+export const UNHEALTHY = 3;
 /** The findings that end by themselves once every node, hub and origin runs. */
 const TRANSIENT: readonly FindingCode[] = [
   "no_leader",
@@ -28,7 +28,7 @@ const TRANSIENT: readonly FindingCode[] = [
 ];
 /** A running node announces its release within this time. An upgrade that is pending for longer needs the operator. */
 const ANNOUNCEMENT_TIME: Millis = 5_000;
-const RETRY_PAUSE: Millis = 250;
+export const RETRY_PAUSE: Millis = 250;
 
 export const doctor = singleCommand({
   name: "doctor",
@@ -38,7 +38,7 @@ export const doctor = singleCommand({
     "",
     "Each finding has a cause and a remedy. A notice, such as a pause, may be intended.",
     `The exit code is ${UNHEALTHY} if there is an error or a warning. A missing leader is reported after 5s.`,
-    "--wait also waits for nodes, hubs and origins that are down or behind, e.g. in a rolling restart.",
+    "--wait also waits for nodes, hubs and origins that are down or behind.",
   ],
   words: [0, 2],
   wait: "5s",

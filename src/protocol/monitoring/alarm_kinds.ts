@@ -7,6 +7,26 @@ const SEE_LOG = "Look up the last [ERR] or [WRN] line of the log in docs/trouble
 
 const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
+    pattern: /^(node ".*?": )?configuration: .* in ".*" expires on /,
+    code: "certificate_expiring",
+    remedy: "Renew the certificate, and reload the server.",
+  },
+  {
+    pattern: /^(node ".*?": )?configuration: .* in ".*" (has expired on|is not valid before) /,
+    code: "configuration",
+    remedy: "Check this host's clock. If it is right, replace the certificate and reload the server.",
+  },
+  {
+    pattern: /^(node ".*?": )?configuration: /,
+    code: "configuration",
+    remedy: "Correct the configuration, and reload or restart the server.",
+  },
+  {
+    pattern: /^(node ".*?": )?at its present growth, /,
+    code: "disk_filling",
+    remedy: "Enlarge the disk, or give the streams that grow a max_bytes or max_age that fits it.",
+  },
+  {
     pattern: /^(node ".*?": )?the leaf remote .* is not connected: .*Loop detected/,
     code: "leaf_disconnected",
     remedy: 'Remove the second way to that hub. The nodes of one cluster belong into the "urls" of one remote.',
@@ -53,7 +73,7 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
     pattern: /left on the disk of |no space|^the disk of node .* is (almost )?full/i,
     code: "disk_low",
-    remedy: 'Enlarge the disk, delete other files on it, or remove messages ("nats stream purge", "channel purge"). ' +
+    remedy: 'Enlarge the disk, delete other files on it, or purge the largest of "nats-streaming-server channel ls". ' +
       "No restart is needed.",
   },
   {
@@ -86,7 +106,7 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
     pattern: /^The cluster has \d+ voters/,
     code: "alarm",
-    remedy: 'Start one more node, or remove one with "cluster remove".',
+    remedy: "Start one more node, or remove one from the cluster.",
   },
   {
     pattern: / removed from .* before delivery to /,

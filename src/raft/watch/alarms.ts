@@ -14,6 +14,7 @@ import { type ExaminationReport, Examinations } from "./examination.ts";
 import type { MembershipWatch } from "./membership_watch.ts";
 import { evenVotersWarning } from "./notices.ts";
 import { Reachability } from "./reachability.ts";
+import type { Difference } from "../../ports/cluster_control.ts";
 
 export interface Findings {
   readonly alarms: readonly string[];
@@ -21,6 +22,8 @@ export interface Findings {
   readonly failure: string;
   /** The members that do not respond, with the seconds since their last contact. */
   readonly silent: readonly (readonly [id: NodeId, seconds: number])[];
+  /** The digests of one node's settings. */
+  readonly settings?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface AlarmDependencies {
@@ -98,6 +101,22 @@ export class Alarms {
     return { alarms, failure: leading.failure, silent: leading.silent };
   }
 
+  /** A node that lacks a setting, as one of an earlier release does, is not compared. */
+  get differences(): Difference[] {
+    const { node: { raft }, nodeId, replica } = this.#deps;
+    if (raft.leader !== nodeId) return [];
+    const values = raft.status().membership.membership.members.flatMap(({ id }) => {
+      const { settings = {} } = id === nodeId ? replica.troubles : this.#of(id);
+      return Object.entries(settings).map(([setting, digest]) => ({ id, setting, digest }));
+    });
+    return [...Map.groupBy(values, ({ setting }) => setting)].flatMap(([setting, nodes]) => {
+      const groups = [...Map.groupBy(nodes, ({ digest }) => digest).values()].map((each) =>
+        each.map(({ id }) => id).sort()
+      );
+      return groups.length > 1 ? [{ setting, groups: groups.sort((a, b) => b.length - a.length) }] : [];
+    });
+  }
+
   /** The report for other nodes: all problems from the leader, and only its own from a follower. */
   get told(): string {
     const { clock, node: { raft }, nodeId } = this.#deps;
@@ -105,8 +124,9 @@ export class Alarms {
     if (raft.leader === "") return "";
     if (clock.now() - this.#toldAt < TELLING_INTERVAL) return this.#told;
     this.#toldAt = clock.now();
-    const { alarms, ...rest } = raft.leader === nodeId ? this.present : { ...NOTHING, alarms: this.#own.alarms };
-    const isNothing = alarms.length === 0 && rest.failure === "" && rest.silent.length === 0;
+    const { alarms, ...rest } = raft.leader === nodeId ? this.present : { ...this.#own, failure: "", silent: [] };
+    const isNothing = alarms.length === 0 && rest.failure === "" && rest.silent.length === 0 &&
+      rest.settings === undefined;
     const { report } = this.#examinations;
     if (isNothing && report.asked === 0 && report.completed === 0) return this.#told = "";
     return this.#told = JSON.stringify({ alarms: alarms.slice(0, ALARMS_MAX), ...rest, ...report });
@@ -120,7 +140,7 @@ export class Alarms {
   get #own(): Findings {
     const { clock, node, nodeId, replica, divergence, membershipWatch, clocks, losses } = this.#deps;
     const { leader, peers, membership } = node.raft.status();
-    const { failure, warnings } = replica.troubles;
+    const { failure, warnings, settings } = replica.troubles;
     const lost = membershipWatch.lostState;
     // The leader compares all members' clocks with its own and announces the differences.
     const skews = leader === "" || leader === nodeId ? clocks.skewsFrom(nodeId) : [];
@@ -142,6 +162,7 @@ export class Alarms {
         ...warnings,
       ],
       failure,
+      settings,
       silent: peers.filter((peer) => silenceOf(peer) > 0).map((peer) => [peer.id, silenceOf(peer)]),
     };
   }
@@ -168,7 +189,7 @@ function peerAlarms(peer: PeerStatus): string[] {
 /** Parses the report of another process, which may run another release. */
 function reportIn(text: string): Findings & { readonly examination: ExaminationReport } {
   try {
-    const { alarms, failure, silent, asked, completed, unheard } = JSON.parse(text || "{}");
+    const { alarms, failure, silent, asked, completed, unheard, settings } = JSON.parse(text || "{}");
     return {
       examination: {
         asked: Number(asked) || 0,
@@ -176,6 +197,7 @@ function reportIn(text: string): Findings & { readonly examination: ExaminationR
         unheard: Array.isArray(unheard) ? unheard.map(String) : [],
       },
       alarms: Array.isArray(alarms) ? alarms.slice(0, ALARMS_MAX).map(String) : [],
+      settings: { ...settings },
       failure: typeof failure === "string" ? failure : "",
       silent: Array.isArray(silent) ? silent.map(([id, seconds]) => [String(id), Number(seconds)]) : [],
     };

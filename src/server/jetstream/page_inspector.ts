@@ -5,6 +5,7 @@ import type { Usage } from "./limits/account_quota.ts";
 import type { ConsumerDependencies } from "./api/consumer_commits.ts";
 import { contentsOf } from "./read/contents.ts";
 import { sharedGroups } from "./api/shared_groups.ts";
+import type { Nanos } from "../../protocol/units.ts";
 
 /** Replication state of a mirror or source, as in `STREAM.INFO`. */
 export interface SourceState {
@@ -27,6 +28,8 @@ export interface StreamInspector {
   waitingPulls(consumer: Consumer): number | undefined;
   /** Whether a push consumer's deliver subject has a subscriber; `false` on followers. */
   hasSubscriber(consumer: Consumer): boolean;
+  /** The wall time of the last ack that this leader has received. */
+  ackedAt(consumer: Consumer): Nanos | undefined;
 }
 
 export interface AccountUsage extends Usage {
@@ -64,6 +67,7 @@ export function streamInspector(
     },
     hasStream: (name) => machine.state.streams.has(name),
     waitingPulls: (consumer) => outbound.leading ? useOf(consumer).waiting : undefined,
+    ackedAt: (consumer) => outbound.leading ? useOf(consumer).ackedAt : undefined,
     hasSubscriber: (consumer) => outbound.leading && useOf(consumer).isBound === true,
   };
 }

@@ -212,6 +212,7 @@ export class JetStream {
       contents: (channel) => of(channel).contents(channel),
       sources: (channel) => of(channel).sources(channel),
       waitingPulls: (consumer) => of(consumer.sub.channel).waitingPulls(consumer),
+      ackedAt: (consumer) => of(consumer.sub.channel).ackedAt(consumer),
       hasSubscriber: (consumer) => of(consumer.sub.channel).hasSubscriber(consumer),
       storeLimits: this.#deps.storeLimits,
       accounts: () =>

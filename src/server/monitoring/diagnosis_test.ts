@@ -42,6 +42,8 @@ Deno.test("a STAN subscription is full, cannot be sent to, has a silent client, 
   const [subscription] = streaming.channels.get("foo")?.subscriptions.values() ?? [];
   assert.ok(subscription);
   const found = async () => (await findingsOf({ streaming })).join("\n");
+  assert.equal(await found(), "");
+  subscription.redeliveries.set(1, 1);
   assert.match(await found(), /^warning max_ack_pending subscription 1 \(client "\w+"\) of channel "foo": .*\(1\)/);
   subscription.unsent.add(1);
   assert.match(await found(), /^warning send_failed /);

@@ -4,6 +4,7 @@ import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import type { Client } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import { capitalized, NEAR } from "./wording.ts";
+import { adminCommand } from "../../protocol/monitoring/remedies.ts";
 
 export interface Health {
   /** `error`: clients are not served. `warning`: something needs an operator's attention. */
@@ -92,7 +93,13 @@ export function warningsOf(server: Monitored): HealthProblem[] {
   if (files.max > 0 && files.open > NEAR * files.max) {
     warn("limit_near", `${files.open} of ${files.max} files are open`, "Raise the open file limit, and restart.");
   }
-  if (silent.length > 0) warn("client_silent", silentText(silent), 'Restart the client, or run "client evict".');
+  if (silent[0] !== undefined) {
+    warn(
+      "client_silent",
+      silentText(silent),
+      `Restart the client, or run ${adminCommand("client evict", [silent[0].id])}.`,
+    );
+  }
   return warnings;
 }
 

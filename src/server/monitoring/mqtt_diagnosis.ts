@@ -4,6 +4,7 @@ import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import type { Monitored } from "./pages.ts";
 import { counted, NEAR } from "./wording.ts";
+import { adminCommand } from "../../protocol/monitoring/remedies.ts";
 
 /** `isIncluded` selects the accounts by name. Only the leader has sessions. */
 export function diagnoseMqtt({ mqtt }: Monitored, isIncluded: (account: string) => boolean): Finding[] {
@@ -19,9 +20,10 @@ function queueFinding(account: string, queue: FullQueue): Finding {
   const { clientId, isConnected, messages, bytes, limit, isFull, missed } = queue;
   const contents = `${counted(messages, "message", "messages")} (${formatBytes(bytes)})`;
   const loss = missed === 0 ? "" : ` It has missed ${counted(missed, "message", "messages")}.`;
+  const removal = adminCommand("session rm", [clientId], account === "$G" ? [] : ["--account", account]);
   const step = isConnected
     ? "Make the client acknowledge its messages"
-    : 'Connect the client, remove its session with "session rm"';
+    : `Connect the client, remove its session with ${removal}`;
   return {
     code: isFull ? "queue_full" : "limit_near",
     level: "warning",

@@ -5,6 +5,7 @@ import { labelText } from "../../protocol/monitoring/metrics_text.ts";
 import { diagnose } from "./diagnosis.ts";
 import { table } from "./metrics_table.ts";
 import type { Monitored } from "./pages.ts";
+import { unclaimedOf } from "../../streaming/mod.ts";
 
 /** The most sources, and the most MQTT queues, in one response. Failing sources and full queues come first. */
 const ROWS_MAX = 2048;
@@ -12,7 +13,21 @@ const ROWS_MAX = 2048;
 /** `address` is the value of the label `server_id`. */
 export async function problemMetrics(server: Monitored, address: string, clock: Clock): Promise<string> {
   return await findingMetrics(server, address, clock) + sourceMetrics(server, address) +
-    remoteMetrics(server, address) + queueMetrics(server, address);
+    remoteMetrics(server, address) + queueMetrics(server, address) + unclaimedMetrics(server, address);
+}
+
+function unclaimedMetrics({ streaming, leader, account: own }: Monitored, address: string): string {
+  const rows = leader === "here"
+    ? [...streaming.streams.values().filter((each) => unclaimedOf(each) > 0).take(ROWS_MAX)]
+    : [];
+  return table(
+    rows,
+    ({ stream: { account, config } }) =>
+      labelText({ account: account || own, server_id: address, stream: config.name }),
+    [
+      ["nss_stream_missed_msgs_total", "counter", "Jobs that limits have removed without a consumer", unclaimedOf],
+    ],
+  );
 }
 
 async function findingMetrics(server: Monitored, address: string, clock: Clock): Promise<string> {

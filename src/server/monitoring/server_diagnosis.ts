@@ -5,6 +5,9 @@ import { formatBytes } from "../../protocol/measures.ts";
 import { failureOf, warningsOf } from "./health.ts";
 import type { Monitored } from "./pages.ts";
 import { capitalized, counted, NEAR } from "./wording.ts";
+import { adminCommand } from "../../protocol/monitoring/remedies.ts";
+import { kindOfAlarm } from "../../protocol/monitoring/alarm_kinds.ts";
+import type { Difference } from "../../ports/cluster_control.ts";
 
 type Cluster = NonNullable<Monitored["cluster"]>;
 type Member = Cluster["members"][number];
@@ -20,13 +23,17 @@ export function reportedProblems(server: Monitored): Finding[] {
   const silent = (server.cluster?.members ?? []).filter(({ silent }) => silent !== undefined)
     .map(({ id }) => `node ${JSON.stringify(id)} has been silent`);
   const warnings = warningsOf(server).filter(({ text }) => !silent.some((start) => text.startsWith(start)));
-  const remedy = "Correct the configuration, and reload or restart the server.";
+  // A follower's configuration problems are among its alarms.
+  const own = server.leader === "elsewhere" ? [] : server.startupProblems ?? [];
+  const node = server.cluster === undefined ? "" : `node ${JSON.stringify(server.cluster.node_id)}: configuration: `;
   const problems = [
     ...failure === undefined ? [] : [{ ...failure, level: "error" as const }],
     ...warnings.map((warning) => ({ ...warning, level: "warning" as const })),
-    ...(server.startupProblems ?? []).map(({ text }) => (
-      { code: "configuration", level: "warning", text, remedy } as const
-    )),
+    ...own.map(({ text }) => ({
+      ...kindOfAlarm(`configuration: ${text}`),
+      level: "warning" as const,
+      text: node + text,
+    })),
   ];
   return problems.map(({ code, level, text, remedy }) => ({ code, level, about, cause: sentence(text), remedy }));
 }
@@ -45,7 +52,24 @@ const UPGRADE_PENDING: Finding = {
 export function diagnoseNodes({ cluster, isUpgradePending, unresponsive = [] }: Monitored): Finding[] {
   const isAbsent = ({ id, silent }: Member) => silent !== undefined || unresponsive.includes(id);
   const findings = cluster?.members.flatMap((member) => diagnoseNode(cluster, member, isAbsent) ?? []) ?? [];
-  return isUpgradePending === true ? [...findings, UPGRADE_PENDING] : findings;
+  return [
+    ...findings,
+    ...cluster?.differences?.map(differenceFinding) ?? [],
+    ...isUpgradePending === true ? [UPGRADE_PENDING] : [],
+  ];
+}
+
+/** Releases differ in every rolling upgrade. */
+function differenceFinding({ setting, groups }: Difference): Finding {
+  const sides = groups.map((nodes) => nodes.map((id) => JSON.stringify(id)).join(", ")).join(" versus ");
+  const isRelease = setting === "release";
+  return {
+    ...{ code: "nodes_differ", level: isRelease ? "notice" : "warning", about: "cluster" },
+    cause: `The nodes differ in their ${setting}: ${sides}.`,
+    remedy: isRelease
+      ? "Upgrade the nodes of the older release."
+      : "Give all nodes the same settings, and reload or restart those that change.",
+  };
 }
 
 function diagnoseNode(cluster: Cluster, member: Member, isAbsent: (member: Member) => boolean): Finding | undefined {
@@ -63,7 +87,8 @@ function diagnoseNode(cluster: Cluster, member: Member, isAbsent: (member: Membe
       // A leader knows nothing of the log of a node that has never replied to it.
       cause: `It ${absence}${lag === 0 || match === 0 ? "" : `, and ${lacks}`}.` +
         (spare === 0 ? " One more failure stops the cluster." : ""),
-      remedy: 'Start it, or repair its routes. If it is gone for good, replace it and run "cluster remove".',
+      remedy: "Start it, or repair its routes. If it is gone for good, replace it and run " +
+        `${adminCommand("cluster remove", [id])}.`,
     };
   }
   if (voter && lag <= NODE_LAG_MAX) return undefined;

@@ -5,16 +5,9 @@
 import type { ChannelStore } from "../../ports/store.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { type Channel, type Client, isIndexed, ownerOf, type Subscription } from "../../streaming/mod.ts";
-import {
-  type ConditionName,
-  conditionOf,
-  conditionPage,
-  isStalled,
-  nextFor,
-  undeliveredTo,
-} from "../../streaming/inspection.ts";
+import { type ConditionName, conditionOf, conditionPage, nextFor, undeliveredTo } from "../../streaming/inspection.ts";
 import { byBytes } from "../../protocol/bytes/text.ts";
-import { diagnoseSubscription } from "./consumer_diagnosis.ts";
+import { diagnoseSubscription, needsAttention } from "./consumer_diagnosis.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
 import { highestFirst, sortedPage } from "./paging.ts";
@@ -126,7 +119,7 @@ export async function subscriptionRows(
   };
   const measure = measureOf(measures, query.sort);
   const urgencyOf = ({ subscription, state }: FoundSubscription) =>
-    URGENCY[state] + (isStalled(subscription, state) ? STALLED_URGENCY : 0);
+    URGENCY[state] + (needsAttention(server, subscription, state) ? STALLED_URGENCY : 0);
   const compare = highestFirst(measure ?? urgencyOf, query.sort === "channel" ? () => 0 : byLag);
   const shown = sortedPage(found, compare, query).map(({ subscription, lag }) => {
     const { channel } = subscription;
@@ -155,7 +148,7 @@ export async function subscriptionRows(
         durable: subscription.durableName,
         group: subscription.group?.name ?? "",
         ...consumerFields(server, subscription),
-        stalled: isStalled(subscription, condition.name),
+        stalled: needsAttention(server, subscription, condition.name),
         lag,
         since: millisOf(oldest.get(each)),
         pending: subscription.pending.size,

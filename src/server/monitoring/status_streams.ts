@@ -9,6 +9,7 @@ import { highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 import { required } from "../../protocol/assert.ts";
+import type { Nanos } from "../../protocol/units.ts";
 
 /** What the status page reads from the JetStream service. */
 export interface JetStreamState {
@@ -29,6 +30,7 @@ export interface JetStreamState {
   }[];
   waitingPulls(consumer: Consumer): number | undefined;
   hasSubscriber(consumer: Consumer): boolean;
+  ackedAt(consumer: Consumer): Nanos | undefined;
   /** `max_file_store` and `max_memory_store`; negative if unlimited. */
   readonly storeLimits: Readonly<StorageBytes> | undefined;
   /** The accounts that have streams. `limits` is `undefined` if one has lost JetStream. */

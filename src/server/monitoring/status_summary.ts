@@ -2,8 +2,8 @@
 import type { Finding, FindingCode } from "../../protocol/monitoring/diagnosis.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { isIndexed } from "../../streaming/mod.ts";
-import { conditionNameOf, isStalled } from "../../streaming/inspection.ts";
-import { isUncollected } from "./consumer_diagnosis.ts";
+import { conditionNameOf } from "../../streaming/inspection.ts";
+import { isAcknowledging, isUncollected, needsAttention } from "./consumer_diagnosis.ts";
 import { type Health, healthOf } from "./health.ts";
 import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
@@ -70,8 +70,8 @@ export function summarize(server: Monitored): Summary {
       const state = conditionNameOf(subscription, log?.first ?? 0, leader);
       const isHeldUp = state === "unasked" && leader === "here" && consumer !== undefined &&
         isUncollected(server, consumer);
-      if (isHeldUp || isStalled(subscription, state)) summary.stalled[tab]++;
-      else if (state === "unasked") summary.unattended++;
+      if (isHeldUp || needsAttention(server, subscription, state)) summary.stalled[tab]++;
+      else if (state === "unasked" && !isAcknowledging(server, subscription)) summary.unattended++;
     }
   }
   return summary;
@@ -87,6 +87,7 @@ export function headlineOf(server: Monitored, summary: Summary): Health {
   const warnings = [
     ...(health.level === "warning" ? [health.text] : []),
     ...deliveryProblems(summary),
+    ...affected("nodes_differ") > 0 ? ["the settings of the nodes differ"] : [],
     ...counted(affected("exhausted"), "stream keeps exhausted messages", "streams keep exhausted messages"),
     ...counted(
       affected("source_failing"),

@@ -3,12 +3,12 @@ import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import { MILLISECOND, SECOND } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
-import { shellWord } from "../../protocol/shell_word.ts";
+import { adminCommand, natsCommand } from "../../protocol/monitoring/remedies.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Channel, Stream } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import type { JetStreamState } from "./status_streams.ts";
-import { counted, NEAR, placeOf } from "./wording.ts";
+import { byHand, counted, NEAR, placeOf } from "./wording.ts";
 
 type Cause = Omit<Finding, "about">;
 type Source = ReturnType<JetStreamState["sources"]>[number];
@@ -63,13 +63,12 @@ function copyText({ config }: Stream, { name, external }: Source): string {
 /** The step that copies a replaced origin. A mirror's messages may exist nowhere else. */
 function restartText({ account, config }: Stream, { name, external }: Source): string {
   if (config.mirror !== undefined) {
-    const seal = `nats stream seal ${shellWord(config.name)}`;
-    return `keep this mirror for its messages, and create one with another name. When that copies, run "${seal}"`;
+    const seal = natsCommand("stream seal", [config.name]);
+    return `keep this mirror for its messages, and create one with another name. When that copies, run ${seal}`;
   }
   const domain = /^\$JS\.([^.]+)\.API$/.exec(external?.api ?? "")?.[1];
-  const option = domain === undefined ? "" : ` --domain ${shellWord(domain)}`;
-  const stream = shellWord(qualifiedName(account, config.name));
-  return `run "nats-streaming-server source reset ${stream} ${shellWord(name)}${option}"`;
+  const options = domain === undefined ? [] : ["--domain", domain];
+  return `run ${adminCommand("source reset", [qualifiedName(account, config.name), name], options)}`;
 }
 
 /** What may be wrong with a copy that is running. */
@@ -139,22 +138,25 @@ function limitCauses({ config }: Stream, { count, bytes }: ReturnType<JetStreamS
   const { max_msgs: maxMessages, max_bytes: maxBytes, discard, retention, sealed } = config;
   if (sealed || (discard === "old" && retention === "limits")) return [];
   const effect = discard === "new" ? "publishes are refused" : "unacknowledged messages are discarded";
-  const near = (key: string, usage: string): Cause => ({
+  const near = (key: string, limit: number, usage: string): Cause => ({
     code: "limit_near",
     level: "warning",
     cause: `It holds ${usage}. At ${key}, ${effect}.`,
-    remedy: `Consume or purge messages, or raise ${key} with "nats stream edit".`,
+    remedy: `Consume or purge messages, or raise ${key} with ` +
+      `${natsCommand("stream edit", [config.name], [`--${key.replace("_", "-")}`, 2 * limit])}.`,
   });
   return [
-    ...maxMessages > 0 && count >= NEAR * maxMessages ? [near("max_msgs", `${count} of ${maxMessages} messages`)] : [],
+    ...maxMessages > 0 && count >= NEAR * maxMessages
+      ? [near("max_msgs", maxMessages, `${count} of ${maxMessages} messages`)]
+      : [],
     ...maxBytes > 0 && bytes >= NEAR * maxBytes
-      ? [near("max_bytes", `${formatBytes(bytes)} of ${formatBytes(maxBytes)}`)]
+      ? [near("max_bytes", maxBytes, `${formatBytes(bytes)} of ${formatBytes(maxBytes)}`)]
       : [],
   ];
 }
 
 /** A consumer knows its exhausted messages only until a restart or a leader change. The stream records them. */
-function exhaustedCause({ consumers }: Channel, { exhausted, contents }: Stream): Cause[] {
+function exhaustedCause({ consumers }: Channel, { exhausted, contents, config }: Stream): Cause[] {
   if (exhausted.size === 0 || consumers.values().some(({ dispatch }) => dispatch.undeliverable.size > 0)) return [];
   const example = Iterator.from(exhausted.keys()).find((sequence) => contents.has(sequence));
   if (example === undefined) return [];
@@ -162,6 +164,6 @@ function exhaustedCause({ consumers }: Channel, { exhausted, contents }: Stream)
     code: "exhausted",
     level: "warning",
     cause: `It keeps messages that reached max_deliver without an ack, such as message ${example}.`,
-    remedy: 'Handle each by hand ("nats stream get", then "nats stream rmm").',
+    remedy: byHand(config.name, example),
   }];
 }

@@ -1,6 +1,7 @@
 /** Phrases that the findings share. */
 import { channelLabel, streamLabel } from "../../protocol/channel_labels.ts";
 import type { Channel } from "../../streaming/mod.ts";
+import { natsCommand } from "../../protocol/monitoring/remedies.ts";
 
 export { NEAR } from "../../protocol/monitoring/diagnosis.ts";
 
@@ -15,4 +16,10 @@ export function placeOf({ name, stream }: Channel): string {
 
 export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** The remedy for messages that no consumer will get again. */
+export function byHand(stream: string, sequence: number): string {
+  const [get, remove] = ["stream get", "stream rmm"].map((command) => natsCommand(command, [stream, sequence]));
+  return `Handle each by hand: ${get}, then ${remove}.`;
 }

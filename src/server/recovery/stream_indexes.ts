@@ -101,6 +101,8 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
   const from = replay === undefined
     ? await firstYounger(messages, ages, BigInt(window))
     : Math.max(first, (summary?.last ?? 0) + 1);
+  const { maxAge } = channel.limits;
+  const firstYoung = replay === undefined || maxAge === 0n ? 0 : await firstYounger(messages, ages, maxAge);
   let next = messages.count === 0 ? last + 1 : from;
   const pauses = new Pauses(clock);
   const bytesAtOnce = Math.min(BYTES_AT_ONCE, Math.floor((memory?.budget.pool ?? Infinity) * READ_SHARE));
@@ -121,7 +123,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
     );
   }
   if (replay === undefined) return;
-  replay.end();
+  replay.end(firstYoung);
   outbound.perform(machine.takeEffects());
   if (isWorthKeeping(messages, from)) keepSummary(channel, messages, memory);
   await loadCounters(deps, channel);

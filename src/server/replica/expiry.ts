@@ -116,7 +116,9 @@ export class Expiry {
     let earliest = Infinity;
     for (const channel of channels) {
       const messages = this.#recorder.channels.get(channel.name)?.messages;
-      if (messages === undefined || messages.count === 0) continue;
+      // The recovery of an index ends with its own expiry.
+      const isRecovering = channel.stream?.recorded !== undefined && channel.stream.isOffline !== true;
+      if (messages === undefined || messages.count === 0 || isRecovering) continue;
       if (this.#isSearchDue(channel)) await this.#closeIfAhead(channel, messages);
       if (channel.limits.maxAge === 0n) continue;
       const { operation, next } = await this.#look(channel, messages);

@@ -15,7 +15,7 @@ export { pendingTimes, type TimeOf } from "./pending_times.ts";
 export { type PinnedStream, pinStream, whenUnstaged } from "./snapshots/pinned_streams.ts";
 export { Recorder } from "./recorder.ts";
 export { Replica, type ReplicaListener } from "./replica.ts";
-export { type Removals } from "./removals.ts";
+export { type Removals, withEvictions } from "./removals.ts";
 export { fieldsUnder, packStored, splitStored } from "./stored_message.ts";
 export { TimeRecorder } from "./time_recorder.ts";
 export { TimedPublishes } from "./timed_publishes.ts";

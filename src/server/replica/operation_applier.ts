@@ -338,7 +338,12 @@ export class OperationApplier {
         const { byOperator = false } = operation;
         this.#recorder.evictBefore(operation.channel, operation.first, byOperator);
         if (byOperator) this.#persistEvictions(operation.channel);
-        this.#recorder.removals[byOperator ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
+        // The store of an indexed stream also holds removed messages, so the machine counts what expires there.
+        if (byOperator || this.#machine.state.channels.get(operation.channel)?.stream?.index === undefined) {
+          this.#recorder.removals[byOperator ? "operator" : "max_age"] += before - this.#messagesOf(operation.channel);
+        }
+      } else if (outcome.kind === "purged") {
+        this.#recorder.removals.operator += outcome.count;
       } else if (operation.kind === "set limits") {
         const limited = runInSlices(this.limitAll(), this.#clock);
         if (isLater(limited)) (waiting ??= []).push(handled(limited));

@@ -19,11 +19,11 @@ import {
   type Consumer,
   type Context,
   cursorOf,
-  filtersOf,
   freeSlots,
   isForNone,
   isShared,
   keepDelivered,
+  needsEverySequence,
   repeatWait,
   selectionOf,
   setDeadline,
@@ -145,13 +145,15 @@ export function skipMissing(context: Context, consumer: Consumer, sequence: Sequ
   else releaseMessage(context, consumer, sequence);
 }
 
-function advanceCursor({ config, group, sub }: Consumer, sequence: Sequence): void {
-  // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
-  const { stream, first } = sub.channel;
-  if (first > group.lastSent + 1 && stream.config.retention === "limits" && filtersOf(config).length === 0) {
-    group.missed += first - 1 - group.lastSent;
-  }
-  group.lastSent = sub.lastSent = sequence;
+function countGap(consumer: Consumer): void {
+  const { group, sub } = consumer;
+  const gap = sub.channel.first - 1 - group.lastSent;
+  if (gap > 0 && needsEverySequence(consumer)) group.missed += gap;
+}
+
+function advanceCursor(consumer: Consumer, sequence: Sequence): void {
+  countGap(consumer);
+  consumer.group.lastSent = consumer.sub.lastSent = sequence;
 }
 
 /** Ends a dispatch pass. `demand`: how many more messages the receivers could take now. */
@@ -163,7 +165,10 @@ export function endDispatch(context: Context, consumer: Consumer, demand: number
     context.acked(sub, sub.lastSent);
   }
   // Only deleted messages are left: without this the group would offer them again and again.
-  if (dispatch.quota > 0 && newMessages(consumer, 1).length === 0) group.lastSent = sub.channel.last;
+  if (dispatch.quota > 0 && newMessages(consumer, 1).length === 0) {
+    countGap(consumer);
+    group.lastSent = sub.channel.last;
+  }
   keepDelivered(context, consumer);
   dispatch.demand = isForNone(consumer) ? 0 : demand;
   dispatch.quota = 0;

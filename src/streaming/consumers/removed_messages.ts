@@ -16,6 +16,7 @@ import {
   filtersOf,
   isShared,
   keepDelivered,
+  misses,
   pinAckFloor,
   type Rollup,
   setUndeliverable,
@@ -124,10 +125,17 @@ export function releaseBefore(context: Context, consumer: Consumer, first: Seque
   const from = dispatch.pendingFloor;
   if (first <= from || !context.leading) return;
   dispatch.pendingFloor = first;
+  const drop = (sequence: Sequence) => {
+    // The cursor counts the undelivered messages when it passes them.
+    const isCounted = consumer.sub.channel.stream.index === undefined && sequence > dispatch.purgedUpTo &&
+      sequence <= group.lastSent;
+    if (isCounted && misses(consumer, sequence)) group.missed++;
+    evict(context, consumer, sequence);
+  };
   for (const tracked of [...group.members.map(({ pending }) => pending), dispatch.undeliverable]) {
     if (first - from > tracked.size) {
-      for (const sequence of tracked.keys()) if (sequence < first) evict(context, consumer, sequence);
-    } else for (let sequence = from; sequence < first; sequence++) evict(context, consumer, sequence);
+      for (const sequence of tracked.keys()) if (sequence < first) drop(sequence);
+    } else for (let sequence = from; sequence < first; sequence++) drop(sequence);
   }
 }
 

@@ -10,6 +10,8 @@ export interface IndexWatcher {
   removing(sequence: Sequence, subject: Subject, mayDefer: boolean): void;
   /** All messages of the subject are about to be removed. {@link restored} follows, without calls of {@link removing}. */
   removingSubject?(subject: Subject): void;
+  /** As {@link removingSubject}, for all messages. */
+  clearing?(size: number): void;
   /** The index changed in a way that was not reported message by message. */
   restored(): void;
   /** A batch of changes has ended. */

@@ -265,7 +265,10 @@ export class SubjectIndex implements StreamContents {
   }
 
   removeBefore(sequence: Sequence): void {
-    if (sequence > this.last && this.size >= CLEARED_FROM) return this.clear();
+    if (sequence > this.last && this.size >= CLEARED_FROM) {
+      for (const watcher of this.watchers) watcher.clearing?.(this.size);
+      return this.clear();
+    }
     this.inBatch(() => {
       for (let { first } = this; first > 0 && first < sequence; first = this.first) this.remove(first);
     });

@@ -10,6 +10,8 @@ import { FilterTree } from "./filter_tree.ts";
 import type { Selection } from "./selection.ts";
 import type { Consumer } from "./state.ts";
 import type { IndexWatcher, Subject, SubjectIndex } from "../contents/mod.ts";
+import { countMissed, countMissedOf, misses } from "./late_acks.ts";
+import { FilterBatch } from "./filter_batch.ts";
 
 /** Up to this number of consumers, comparing every filter is cheaper than a lookup in the tree. */
 const SCAN_MAX = 8;
@@ -37,6 +39,10 @@ interface Entry {
 }
 
 export class ConsumerIndex implements IndexWatcher {
+  /** The stream's retention policy, while a limit removes messages. */
+  evicting: string | undefined;
+  /** The messages that limits have removed from a work queue while no consumer had their subject. */
+  unclaimed = 0;
   readonly #entries = new Map<Consumer, Entry>();
   /** The entries as a list, until they change. */
   #all: readonly Entry[] | undefined;
@@ -159,9 +165,13 @@ export class ConsumerIndex implements IndexWatcher {
   }
 
   removing(sequence: Sequence, subject: Subject, mayDefer: boolean): void {
+    if (this.evicting === "workqueue" && !this.#some(subject.bytes, () => true)) this.unclaimed++;
     if (this.size === 0) return;
     const name = subject.bytes;
     const report = ({ consumer, selection }: Entry) => {
+      if (this.evicting !== undefined && misses(consumer, sequence) && selection.isCurrent(sequence)) {
+        consumer.sub.evicted++;
+      }
       selection.removing(sequence, subject);
       consumer.dispatch.keys?.removing(sequence, name);
       this.#checkLater(consumer, sequence);
@@ -174,6 +184,17 @@ export class ConsumerIndex implements IndexWatcher {
     }
   }
 
+  clearing(size: number): void {
+    if (this.evicting === undefined) return;
+    let claimed = 0;
+    for (const { consumer, consumer: { sub, group }, selection } of this.#entries.values()) {
+      if (this.evicting === "workqueue") claimed += selection.countAfter(0);
+      sub.evicted += selection.countAfter(group.lastSent) +
+        countMissed(consumer, (each) => sub.channel.stream.contents.has(each));
+    }
+    if (this.evicting === "workqueue") this.unclaimed += Math.max(0, size - claimed);
+  }
+
   #checkLater(consumer: Consumer, removed: Sequence): void {
     const isTracked = consumer.sub.pending.has(removed) || consumer.dispatch.undeliverable.has(removed);
     if (isTracked) this.#removals.push([consumer, removed]);
@@ -184,17 +205,20 @@ export class ConsumerIndex implements IndexWatcher {
     if (entries.length <= UNBATCHED_MAX) return entries;
     let batch = this.#batches.get(entries);
     if (batch === undefined) this.#batches.set(entries, batch = new FilterBatch(entries, takesBatches));
+    if (kind === "removed" && this.evicting !== undefined) batch.evicted.push(sequence);
     return batch.record(kind, sequence);
   }
 
   flush(): void {
     if (this.#batches.size === 0) return;
-    for (const { batched, skipped, added, removed } of this.#batches.values()) {
+    for (const { batched, skipped, added, removed, evicted } of this.#batches.values()) {
       removed.sort((a, b) => a - b);
+      evicted.sort((a, b) => a - b);
       const newest = added.at(-1);
       for (const entry of batched) {
         const { consumer, selection } = entry;
         selection.changed(added, removed);
+        if (evicted.length > 0) consumer.sub.evicted += countMissedOf(consumer, evicted);
         if (newest !== undefined) this.#arrived(entry, Math.max(newest, entry.newest ?? 0));
         const tracked = removed.length === 0 ? 0 : countTracked(consumer);
         if (tracked > removed.length) { for (const sequence of removed) this.#checkLater(consumer, sequence); }
@@ -324,35 +348,4 @@ function tracksUnwanted({ sub, dispatch }: Consumer, selection: Selection): bool
     return subject !== undefined && !selection.wants(subject.bytes);
   };
   return sub.pending.keys().some(isUnwanted) || dispatch.undeliverable.values().some(isUnwanted);
-}
-
-/** More reports to the consumers that take no batches would stall the server. Counting again costs more CPU time. */
-const REPORTS_MAX = 500_000;
-
-/**
- * The changes that one batch makes to the messages of a filter that many consumers share. Telling each consumer of each
- * change would cost the product of the two counts, so most consumers learn of all changes at the end of the batch.
- *
- * Invariant: a consumer learns of each change once, either at once or from the lists, unless it is `skipped`.
- */
-class FilterBatch<Member> {
-  /** The changes for {@link batched}. The additions are ascending. */
-  readonly added: Sequence[] = [];
-  readonly removed: Sequence[] = [];
-  readonly batched: Member[] = [];
-  /** Consumers that have missed changes, and must count their messages again. */
-  skipped: readonly Member[] = [];
-  #immediate: Member[] = [];
-
-  constructor(members: readonly Member[], takesBatches: (member: Member) => boolean) {
-    for (const member of members) (takesBatches(member) ? this.batched : this.#immediate).push(member);
-  }
-
-  /** Returns the consumers that must learn of the change now. */
-  record(kind: "added" | "removed", sequence: Sequence): readonly Member[] {
-    this[kind].push(sequence);
-    const reports = (this.added.length + this.removed.length) * this.#immediate.length;
-    if (reports > REPORTS_MAX) [this.skipped, this.#immediate] = [this.#immediate, []];
-    return this.#immediate;
-  }
 }

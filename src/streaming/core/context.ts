@@ -8,6 +8,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import type { Effect } from "./effects.ts";
 import type { Rollup, StagedPublish } from "./staged_publish.ts";
 import type { Channel, Consumer, State, StreamChannel, Subscription } from "./state.ts";
+import type { Evictions } from "./evictions.ts";
 
 /** What a machine needs to know besides its state. Times in milliseconds. */
 export interface MachineSettings {
@@ -57,6 +58,8 @@ export class Context {
   readonly withFreshAcks: Subscription[] = [];
   /** The remaining steps in which the last purge moves the cursors of its stream's consumers. */
   cursorMoves: Steps | undefined;
+  /** What the limits of indexed streams have removed since the start. */
+  readonly evictions: Evictions = { max_age: 0, max_msgs: 0, max_bytes: 0, max_msgs_per_subject: 0 };
   /** Standalone: streams with more removals than one checkpoint should list. */
   readonly unrecordedRemovals = new Set<StreamChannel>();
   /** Indexed streams whose consumers may still have removed messages pending. */

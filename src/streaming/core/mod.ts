@@ -120,3 +120,5 @@ export { beginning, subscriptionLine } from "./subscription_line.ts";
 export { FIRST_RETRY } from "./subscription_state.ts";
 export type { FastBatch } from "./fast_batch.ts";
 export { applyScheduleRecords, readScheduleRecords, recordSchedules } from "./schedule_records.ts";
+export { beginEviction, endEviction, type Evictions, needsEverySequence, totalEvictions } from "./evictions.ts";
+export { isAckLate, misses } from "./late_acks.ts";

@@ -8,6 +8,7 @@ import { ConsumerIndex } from "./consumer_index.ts";
 import { type Channel, type Consumer, indexOf, type Stream, type StreamChannel } from "./state.ts";
 import { countSubjects, type Subject, SubjectIndex, SubjectPatterns } from "../contents/mod.ts";
 import { required } from "../../protocol/assert.ts";
+import { countAbove } from "./filter_batch.ts";
 
 /** The number of consumers whose selections one operation may have to create. */
 const UNSELECTED_MAX = 100;
@@ -300,16 +301,6 @@ export class Selection {
     const next = this.#index.nextTo(sequence);
     return next === 0 || next > this.#lastOnlyUpTo;
   }
-}
-
-function countAbove(ascending: readonly Sequence[], sequence: Sequence): number {
-  let low = 0;
-  for (let high = ascending.length; low < high;) {
-    const middle = (low + high) >> 1;
-    if (ascending[middle]! > sequence) high = middle;
-    else low = middle + 1;
-  }
-  return ascending.length - low;
 }
 
 const NOTHING = new Selection(new SubjectIndex(), [], 0);

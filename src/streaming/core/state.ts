@@ -137,6 +137,8 @@ export interface Stream {
   unstagedTotals?: Pick<StreamContents, "first" | "size" | "bytes" | "subjectCount">;
   /** Local: this stream's share of {@link State.usage}. */
   countedBytes: number;
+  /** Local: the messages that limits have removed, until the machine adds them to its totals. */
+  evicted?: number;
   /** Standalone only. */
   readonly checkpoints: CheckpointLog;
   /** Standalone only: set from recovery until the index is rebuilt. */

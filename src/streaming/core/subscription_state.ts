@@ -57,6 +57,8 @@ export interface LeaderState {
   suspect: boolean;
   /** A group member's acks since the last {@link Machine.ageAcks}. */
   freshAcks: number;
+  /** The messages that the limits of an indexed stream have removed while this consumer needed them. */
+  evicted: number;
   /** Messages that could not be sent. Their next delivery counts as the first. Invariant: a subset of `pending`. */
   readonly unsent: Set<Sequence>;
   /** When unsent messages may be tried again (monotonic). */
@@ -99,6 +101,7 @@ export function initialLeaderState(): LeaderState {
     toResend: undefined,
     suspect: false,
     freshAcks: 0,
+    evicted: 0,
     unsent: new Set(),
     retryAt: -Infinity,
     retryAfter: FIRST_RETRY,

@@ -5,10 +5,12 @@ import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
   applyScheduleRecords,
+  beginEviction,
   type Channel,
   checkpoint,
   type Context,
   countUsage,
+  endEviction,
   indexOf,
   type RecordedRemovals,
   recordSchedules,
@@ -16,6 +18,7 @@ import {
   type Stream,
   type StreamChannel,
   type StreamLimits,
+  totalEvictions,
 } from "../core/mod.ts";
 import { resumeConsumers } from "../consumers/mod.ts";
 import {
@@ -141,8 +144,11 @@ export class Replay {
     stream.isOffline = true;
   }
 
-  /** All messages were given: completes the index. The effects must be durable before the next publish. */
-  end(): void {
+  /**
+   * All messages were given: completes the index, and expires those before `firstYoung`. The effects must be durable
+   * before the next publish.
+   */
+  end(firstYoung: Sequence = 0): void {
     const context = this.#context;
     const channel = this.#channel;
     const stream = this.#stream;
@@ -155,6 +161,12 @@ export class Replay {
     if (stream.isOffline === true) stream.isOffline = false;
     if (this.isLegacy) index.removeAll(legacyAcks(channel));
     stream.recorded = undefined;
+    if (index.size > 0 && index.first < firstYoung) {
+      const size = beginEviction(channel);
+      index.removeBefore(firstYoung);
+      endEviction(channel, size);
+      totalEvictions(context.evictions, stream, true);
+    }
     // The next recovery takes no position from a message before this checkpoint, so the positions must precede it.
     recordOrigins(context, channel, stream.origins.keys());
     if (this.#mustRestate) this.#restate();

@@ -7,10 +7,12 @@ import { sequencesIn } from "../../protocol/operations/sequence_runs.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import {
   allConsumersOf,
+  beginEviction,
   checkpointRemovals,
   type Consumer,
   type Context,
   countUsage,
+  endEviction,
   hasIndex,
   type IndexedChannel,
 } from "../core/mod.ts";
@@ -76,6 +78,9 @@ export function removeMessages(context: Context, operation: RemoveMessages): Out
   const channel = context.state.channels.get(operation.channel);
   if (channel?.incarnation !== operation.incarnation || !hasIndex(channel)) return refused(Text.unknownChannel);
   for (const sequence of sequencesIn(operation.exhausted)) channel.stream.exhausted.add(sequence);
+  // The operation ends TTLs, and in a work queue also removes acknowledged messages, which no consumer misses.
+  const size = channel.stream.config.allow_msg_ttl === true ? beginEviction(channel) : 0;
   remove(context, channel, sequencesIn(operation.removed));
+  endEviction(channel, isWorkQueue(channel) ? 0 : size);
   return { kind: "done" };
 }

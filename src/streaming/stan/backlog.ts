@@ -2,7 +2,14 @@
 import type { Sequence } from "../../protocol/units.ts";
 import { movedTo } from "./moved.ts";
 import { durableOf } from "./shared_durables.ts";
-import { type Channel, countUndelivered, filtersOf, firstUndelivered, type Subscription } from "../core/mod.ts";
+import {
+  type Channel,
+  consumerIndexOf,
+  countUndelivered,
+  firstUndelivered,
+  needsEverySequence,
+  type Subscription,
+} from "../core/mod.ts";
 
 /** A durable or a durable queue group. */
 export interface Durable {
@@ -68,14 +75,13 @@ function isHere(subscription: Subscription): boolean {
 
 /** Returns {@link Backlog.missed} alone, which is cheap. `first` is the channel's first message. */
 export function missedBy(
-  { channel, position, members }: Pick<Durable, "channel" | "position" | "members">,
+  { position, members }: Pick<Durable, "position" | "members">,
   first: Sequence,
 ): number {
   const consumer = members[0]?.group?.consumer;
-  // With a filter, or with interest or work-queue retention, a removed message need not have been for this consumer.
-  const wantsAll = consumer === undefined ||
-    (filtersOf(consumer.config).length === 0 && channel.stream?.config.retention === "limits");
-  return position.missed + (wantsAll ? Math.max(0, first - position.lastSent - 1) : 0);
+  const gap = consumer === undefined || needsEverySequence(consumer) ? Math.max(0, first - position.lastSent - 1) : 0;
+  // The gap also shows the losses from before this server led.
+  return Math.max(position.missed + gap, consumer?.sub.evicted ?? 0);
 }
 
 /** `first` is the channel's first message. */
@@ -103,4 +109,9 @@ export function backlogOf(durable: Durable, first: Sequence): Backlog {
     redelivered,
     missed: missedBy(durable, first),
   };
+}
+
+/** The messages that limits have removed from a work queue while no consumer had their subject. */
+export function unclaimedOf(channel: Channel): number {
+  return consumerIndexOf(channel)?.unclaimed ?? 0;
 }

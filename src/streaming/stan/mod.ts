@@ -11,7 +11,7 @@ export {
   admitUnsubscribe,
   type SubscribeContext,
 } from "./admission.ts";
-export { type Backlog, backlogOf, type Durable, durablesOf, missedBy, namesOf } from "./backlog.ts";
+export { type Backlog, backlogOf, type Durable, durablesOf, missedBy, namesOf, unclaimedOf } from "./backlog.ts";
 export { addClient, armHeartbeat, connect, disconnect, heartbeat, heartbeatDue, newClient, pinged } from "./clients.ts";
 export {
   acknowledgeOriginal,

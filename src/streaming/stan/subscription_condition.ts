@@ -5,7 +5,7 @@
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import { missedBy } from "./backlog.ts";
 import { type Destination, movedTo } from "./moved.ts";
-import { countUndelivered, firstUndelivered, isUnwanted, type Subscription } from "../core/mod.ts";
+import { countUndelivered, firstUndelivered, isAckLate, isUnwanted, type Subscription } from "../core/mod.ts";
 
 export const CONDITIONS = [
   /** All messages are acknowledged. */
@@ -58,8 +58,8 @@ const OLDEST_MAX = 5;
 
 /** The condition of a subscription whose channel's first message is `first`. */
 export function conditionOf(subscription: Subscription, first: Sequence, leader: Leader): Condition {
-  const { channel, group, pending } = subscription;
-  const positioned = { channel, position: group ?? subscription, members: [subscription] };
+  const { group, pending } = subscription;
+  const positioned = { position: group ?? subscription, members: [subscription] };
   const unsent = subscription.consumer?.dispatch.keys?.unsent;
   const undelivered = undeliveredTo(subscription, first);
   const name = nameOf(subscription, undelivered, leader);
@@ -81,18 +81,27 @@ export function conditionNameOf(subscription: Subscription, first: Sequence, lea
   return nameOf(subscription, undeliveredTo(subscription, first), leader);
 }
 
-const STALLED: ReadonlySet<ConditionName> = new Set(
-  ["leader_changing", "send_failed", "client_silent", "full", "redelivery_due"] as const,
-);
-
 /**
- * Whether the subscription needs an operator's attention. A live worker also has no pull request while it processes a
- * batch, so `unasked` counts only after an ack wait has expired.
+ * Whether the subscription needs an operator's attention. A healthy worker also reaches its in-flight limit, and has no
+ * pull request while it processes a batch. These conditions therefore count only after an ack wait has expired.
  */
-export function isStalled({ consumer }: Subscription, name: ConditionName): boolean {
-  if (name !== "unasked" || consumer === undefined) return STALLED.has(name);
-  const { redeliveryQueue, keys } = consumer.dispatch;
-  return redeliveryQueue.values().some((sequence) => keys?.unsent.has(sequence) !== true);
+export function isStalled(subscription: Subscription, name: ConditionName): boolean {
+  const { pending, consumer } = subscription;
+  const isLate = (sequence: Sequence) => isAckLate(subscription, sequence);
+  const isUnsent = (sequence: Sequence) => consumer?.dispatch.keys?.unsent.has(sequence) === true;
+  if (name === "full") {
+    return pending.keys().every((each) => isLate(each) || isUnsent(each)) && pending.keys().some(isLate);
+  }
+  if (name === "unasked") return consumer?.dispatch.redeliveryQueue.values().some(isLate) === true;
+  if (name === "redelivery_due") return keepsFailing(subscription);
+  return name === "leader_changing" || name === "send_failed" || name === "client_silent";
+}
+
+/** Whether a pending message has failed again. One retry is normal, for example after a worker's restart. */
+export function keepsFailing({ group, pending, redeliveries }: Subscription): boolean {
+  return (group?.redeliveries ?? redeliveries).entries().some(([sequence, repeats]) =>
+    repeats > 1 && pending.has(sequence)
+  );
 }
 
 /** Returns the number of messages not yet sent to the subscription or its group; 0 if it has moved to JetStream. */

@@ -1,7 +1,15 @@
 /** Adding a message to an indexed stream. An interest stream keeps it only if a consumer's filter matches it. */
 import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { allConsumersOf, indexOf, type Stream, type StreamChannel, type StreamLimits } from "../core/mod.ts";
+import {
+  allConsumersOf,
+  beginEviction,
+  endEviction,
+  indexOf,
+  type Stream,
+  type StreamChannel,
+  type StreamLimits,
+} from "../core/mod.ts";
 import { type Arrival, take, type UndoLog } from "./retention.ts";
 import { addSchedule, updateSchedules } from "./schedules.ts";
 import { Feature, supports } from "../../protocol/features.ts";
@@ -29,6 +37,8 @@ export function retainArrival(channel: StreamChannel, sequence: Sequence, arriva
   const index = indexOf(stream);
   const isWanted = isOfInterest(channel, arrival.subject);
   if (stream.schedules !== undefined) updateSchedules(stream, arrival, removed);
+  // A rollup is its publisher's request.
+  const size = arrival.rollup === undefined ? beginEviction(channel) + 1 : 0;
   take(
     index,
     isWanted || !supports(stream, Feature.replicatedLimits) ? stream.config : NO_LIMITS,
@@ -36,6 +46,7 @@ export function retainArrival(channel: StreamChannel, sequence: Sequence, arriva
     arrival,
     removed,
   );
+  endEviction(channel, size);
   if (arrival.goneAt !== undefined) index.ending.add(sequence, arrival.goneAt, index);
   addSchedule(stream, sequence, arrival);
   const gone = isWanted ? undefined : index.remove(sequence);

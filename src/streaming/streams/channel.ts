@@ -20,9 +20,12 @@ import { type Millis, millisFromNanos, type Sequence } from "../../protocol/unit
 import { isAccountChannel } from "../../protocol/jetstream/account_channels.ts";
 import {
   asStream,
+  beginEviction,
   type Channel,
   type Context,
   countUsage,
+  endEviction,
+  hasIndex,
   isIndexed,
   type State,
   type Stream,
@@ -192,9 +195,10 @@ export function expire(context: Context, operation: Expire): Outcome {
   if (channel === undefined || channel.incarnation !== operation.incarnation) return refused(Text.unknownChannel);
   channel.expiredBefore = Math.max(channel.expiredBefore, Math.min(operation.first, channel.last + 1));
   forgetDeleted(context, channel, channel.expiredBefore);
-  const { index } = channel.stream ?? {};
-  if (index !== undefined) {
-    index.removeBefore(operation.first);
+  if (hasIndex(channel)) {
+    const size = operation.byOperator === true ? 0 : beginEviction(channel);
+    channel.stream.index.removeBefore(operation.first);
+    endEviction(channel, size);
     trim(context, channel);
   }
   return DONE;

@@ -17,10 +17,12 @@ import { findInSteps, runAtOnce, type Steps } from "../../protocol/steps.ts";
 import { limitChannel, logStream } from "./channel.ts";
 import { ChannelContents, DeletedSequences, MessageIds, MessageSchedules, SubjectIndex } from "../contents/mod.ts";
 import {
+  beginEviction,
   type Channel,
   CheckpointLog,
   type Context,
   countUsage,
+  endEviction,
   indexOf,
   RecordedSet,
   registerStream,
@@ -93,7 +95,9 @@ function enforceLimits(context: Context, channel: StreamChannel): void {
   const stream = channel.stream;
   // Nodes of earlier releases trim a sealed index, and the index is replicated.
   if (stream.config.sealed && (supports(stream, Feature.sealedAtApply) || stream.index === undefined)) return;
+  const size = beginEviction(channel);
   limit(stream.contents, stream.config);
+  endEviction(channel, size);
   trim(context, channel);
 }
 

@@ -182,6 +182,19 @@ export class Reader {
     }
   }
 
+  /** Waits until no server has an error or a warning. The metrics have the findings of `doctor`, and need no login. */
+  async assertHealthy(): Promise<void> {
+    for (const { monitorPort } of this.#running.filter(({ up, monitorPort }) => up === UP && monitorPort !== "")) {
+      let problems: string[] = [];
+      await eventually(async () => {
+        // The page may have ended this server.
+        const metrics = await fetch(`http://127.0.0.1:${monitorPort}/metrics`).then((reply) => reply.text(), () => "");
+        problems = metrics.match(/^nss_problem.*/gm) ?? [];
+        return problems.length === 0 || undefined;
+      }, "health").catch(() => assert.fail(problems.join("\n")));
+    }
+  }
+
   /** Retries, because a cluster may be electing a leader. */
   #client({ host, ...options }: StanOptions): Promise<StanClient> {
     const connect = () => {

@@ -17,6 +17,8 @@ import { Reader, type ReaderOptions, requirePrograms } from "./reader.ts";
 /** Sections that run in page order, in one directory and with the servers that earlier sections started. */
 export interface Walkthrough extends ReaderOptions {
   readonly page: string;
+  /** The page shows a problem on purpose. */
+  readonly hasProblem?: boolean;
   readonly sections: readonly string[];
   /** Checks the final state. */
   readonly end?: (reader: Reader) => Promise<unknown>;
@@ -72,11 +74,11 @@ async function assertOneCluster(reader: Reader): Promise<void> {
 }
 
 /** The stream `ORDERS` has two messages, and its consumer `billing` may have one of them unacknowledged. */
-async function addOrders(reader: Reader): Promise<void> {
+async function addOrders(reader: Reader, more = {}): Promise<void> {
   await using connection = await reader.connect();
   const { streams, consumers } = await jetstreamManager(connection);
   await streams.add({ name: "ORDERS", subjects: ["orders.>"] });
-  await consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit", max_ack_pending: 1 });
+  await consumers.add("ORDERS", { durable_name: "billing", ack_policy: "explicit", max_ack_pending: 1, ...more });
   for (const text of ["1", "2"]) await jetstream(connection).publish("orders.new", text);
   await (await jetstream(connection).consumers.get("ORDERS", "billing")).next();
 }
@@ -117,6 +119,7 @@ export async function follow(fixture: Scenario, walkthrough: Walkthrough, comman
   for (const block of blocksOf(page)) {
     if (sections.includes(block.section)) await reader.follow(block);
   }
+  if (!walkthrough.hasProblem) await reader.assertHealthy();
   await end?.(reader);
 }
 
@@ -302,7 +305,8 @@ export const walkthroughs: readonly Walkthrough[] = [
   {
     page: "docs/troubleshooting.md",
     sections: ["Doctor"],
-    setUp: (reader) => reader.type(START).then(() => addOrders(reader)),
+    hasProblem: true,
+    setUp: (reader) => reader.type(START).then(() => addOrders(reader, { ack_wait: 1_000_000 })),
   },
   {
     page: "docs/coming-from-nats-server.md",

@@ -79,10 +79,14 @@ virtualTest("a consumer that keeps up has no finding", started(), async (servers
 });
 
 virtualTest("max_ack_pending names the oldest unacknowledged message", started(), async (servers) => {
-  const consumer = await TestConsumer.create(servers, "S", "w", { max_ack_pending: 2 });
+  const consumer = await TestConsumer.create(servers, "S", "w", { max_ack_pending: 2, ack_wait: 20 * SECOND });
   await publishTo(servers, "s.a", "s.a", "s.a", "s.a");
   await consumer.ack((await consumer.fetch())[0]);
   await consumer.fetch();
+  await assertFindings(servers);
+  await servers.clock.advance(11_000);
+  await assertFindings(servers, /^notice max_ack_pending /);
+  await servers.clock.advance(11_000);
   await assertFindings(
     servers,
     /^warning max_ack_pending consumer "w" of stream "S": max_ack_pending \(2\).* is 2, delivered once\. 1 message is/,
@@ -130,7 +134,7 @@ virtualTest("a message is redelivered, exhausted, and kept", started({ retention
   await publishTo(servers, "s.a");
   await consumer.ack((await consumer.fetch())[0], "-NAK");
   await consumer.fetch();
-  await assertFindings(servers, /^warning redelivering .* Message 1 was delivered 2 times\.$/);
+  await assertFindings(servers, /^notice redelivering .* Message 1 was delivered 2 times\.$/);
   await servers.clock.advance(2_000);
   await assertFindings(
     servers,
@@ -151,6 +155,7 @@ for (const order of ["subject", "2"]) {
     const [, head] = await consumer.fetch();
     await assertFindings(servers, /^notice blocked_key .* the ack of message 2\. In all, 2 messages wait/);
     await consumer.ack(head, "-NAK");
+    await consumer.ack((await consumer.fetch())[0], "-NAK");
     await consumer.fetch();
     await assertFindings(servers, /^warning redelivering /, /^warning blocked_key .* the ack of message 2\./);
     assert.doesNotMatch(JSON.stringify(await servers.doctor()), /secret/);
@@ -162,6 +167,69 @@ virtualTest("limits remove messages before their delivery", started({ max_msgs: 
   await publishTo(servers, "s.a", "s.a", "s.a");
   await consumer.ack((await consumer.fetch())[0]);
   await assertFindings(servers, /^notice missed .* removed 2 messages before delivery/);
+});
+
+async function missedOf(servers: Examinable): Promise<Record<string, number>> {
+  const findings: Finding[] = (await servers.doctor()).findings.filter(({ code }: Finding) => code === "missed");
+  return Object.fromEntries(findings.map(({ about, cause }) => [about.split('"')[1], Number(/\d+/.exec(cause))]));
+}
+
+for (const retention of ["limits", "interest", "workqueue"]) {
+  const limits = [{ max_msgs: 1 }, { max_bytes: 40 }, { max_msgs_per_subject: 1 }, { max_age: 5 * SECOND }, {
+    allow_msg_ttl: true,
+  }];
+  for (const limit of limits) {
+    for (const subject of ["t.*", "t.a"]) {
+      const name = `${retention} retention on ${subject} counts what ${Object.keys(limit)} removes unprocessed`;
+      virtualTest(name, started(), async (servers) => {
+        const { client, clock } = servers;
+        await client.createStream({ name: "T", subjects: [subject], retention, ...limit });
+        const publish = (to: string) => client.json(to, "x", "allow_msg_ttl" in limit ? ["Nats-TTL: 5"] : []);
+        // Many consumers with one filter learn of removals in batches.
+        const idle = retention === "workqueue" ? [] : [..."012345678"];
+        for (const each of idle) await TestConsumer.create(servers, "T", each, { filter_subject: "t.a" });
+        const worker = await TestConsumer.create(servers, "T", "w", { filter_subject: "t.a" });
+        if (subject === "t.*") await publish("t.b");
+        for (const verdict of ["+ACK", "+ACK", "-NAK"]) {
+          await publish("t.a");
+          await worker.ack((await worker.fetch(1))[0], verdict);
+        }
+        assert.equal((await missedOf(servers)).w, undefined);
+        for (let i = 0; i < 4; i++) await publish("t.a");
+        await clock.advance(15_000);
+        const removed = 7 - (await worker.fetch()).length;
+        assert.deepEqual(await missedOf(servers), {
+          ...Object.fromEntries(idle.map((each) => [each, removed])),
+          w: removed - 2,
+        });
+      });
+    }
+  }
+}
+
+for (const [count, restarts] of [[5, true], [5_000, false]] as const) {
+  const queue = started({ retention: "workqueue", max_age: 5 * SECOND });
+  virtualTest(`${count} jobs expire at once${restarts ? " while the server is down" : ""}`, queue, async (servers) => {
+    await TestConsumer.create(servers, "S", "w", { filter_subject: "s.a" });
+    for (let i = 0; i < count; i++) servers.client.publish("s.a");
+    await publishTo(servers, "s.b", "s.b");
+    if (restarts) servers.stop();
+    await servers.clock.advance(20_000);
+    if (restarts) await servers.restart();
+    await servers.clock.advance(20_000);
+    assert.deepEqual(await missedOf(servers), { w: count });
+    assert.match(JSON.stringify(await servers.doctor()), /2 messages were removed .* before delivery to any consumer/);
+  });
+}
+
+virtualTest("a purge, a deletion and a bucket's newer value are no losses", started(), async (servers) => {
+  await servers.client.createStream({ name: "KV_b", subjects: ["$KV.b.>"], max_msgs_per_subject: 1 });
+  await TestConsumer.create(servers, "KV_b", "watcher");
+  await TestConsumer.create(servers, "S", "w", { filter_subject: "s.a" });
+  await publishTo(servers, "$KV.b.k", "$KV.b.k", "s.a", "s.a");
+  await servers.client.api("STREAM.MSG.DELETE.S", { seq: 1 });
+  await servers.client.api("STREAM.PURGE.S");
+  assert.deepEqual(await missedOf(servers), {});
 });
 
 virtualTest(

@@ -33,6 +33,8 @@ export interface SiteOptions {
   /** 1 is a standalone server. */
   readonly nodes?: 1 | 3;
   readonly seed?: number;
+  /** For a script that takes longer than usual in virtual time. */
+  readonly timeout?: Millis;
   /** Added to the configuration, and to its `mqtt` block. */
   readonly config?: string;
   readonly mqtt?: string;
@@ -74,6 +76,7 @@ export class MqttSite {
 
   /** Starts the servers, and lets time pass until the script has ended. */
   async run(script: (site: MqttSite) => Promise<void>): Promise<void> {
+    const { timeout = SCRIPT_TIMEOUT } = this.options;
     let isDone = false;
     for (const node of this.nodes) node.start();
     this.until(() => this.leader !== undefined).then(() => script(this))
@@ -87,8 +90,8 @@ export class MqttSite {
           this.awaitsImports = false;
           this.clock.settleNow();
           while (!isOver() && !this.awaitsImports && !this.#all.some(({ isImporting }) => isImporting)) {
-            assert.ok(this.clock.now() < SCRIPT_TIMEOUT, "the script hangs");
-            this.clock.step(SCRIPT_TIMEOUT);
+            assert.ok(this.clock.now() < timeout, "the script hangs");
+            this.clock.step(timeout);
           }
         });
       }

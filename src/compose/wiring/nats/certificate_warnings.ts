@@ -1,12 +1,12 @@
-/** Warns at start-up of certificates that are invalid or about to expire, instead of on each connection. */
-import type { NatsOptions, StreamingOptions } from "../../../config/mod.ts";
+/** Warns of certificates that are invalid or about to expire, instead of on each connection. */
+import type { NatsOptions, Options, StreamingOptions } from "../../../config/mod.ts";
 import type { CertificateFacts } from "../../../ports/network.ts";
 import { type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
 import type { System } from "../../registry.ts";
 import { optionalTextFile } from "../texts.ts";
 
 /** The number of days before expiry at which to warn. */
-const NOTICE = 14n;
+const NOTICE = 30n;
 const DAY: Nanos = nanosFromMillis(86_400_000);
 
 /** A certificate file, and the consequence if a certificate in it is invalid. */
@@ -18,25 +18,28 @@ interface CertificateFile {
 
 /** Returns a line for each certificate of the embedded server that has expired, expires soon or is not yet valid. */
 export function certificateWarnings(nats: NatsOptions, system: System): string[] {
-  return warningsOf(filesOf(nats), system);
+  return watch(filesOf(nats), system)();
 }
 
-/** Reads the server's own certificates. The result returns a line for each one that is invalid at the time of its call. */
-export function watchCertificates(nats: NatsOptions, system: System): () => string[] {
-  const own = filesOf(nats).filter(({ path, purpose }) => path !== "" && purpose === "certificate")
-    .flatMap((file) => certificatesIn(file, system).slice(0, 1).map((certificate) => ({ file, certificate })));
-  return () => [...new Set(own.flatMap(({ file, certificate }) => lineOf(file, certificate, system.clock.wall(), 0n)))];
+/** Reads the certificates that the server uses. The result returns the warnings at the time of its call. */
+export function watchCertificates(
+  { nats, streaming }: Pick<Options, "nats" | "streaming">,
+  system: System,
+): () => string[] {
+  return watch(streaming.natsServer === "" ? filesOf(nats) : clientFilesOf(streaming), system);
 }
 
-function filesOf({ tls, cluster, webSocket, leafNodes, mqtt }: NatsOptions): CertificateFile[] {
+function filesOf({ tls, cluster, webSocket, leafNodes, mqtt, operators }: NatsOptions): CertificateFile[] {
   const blocks = {
     "clients": tls,
     "servers": cluster.tls,
     "browsers": webSocket.tls,
     "leaf nodes": leafNodes.tls,
     "MQTT clients": mqtt?.tls,
+    "account resolvers": operators.resolverTls,
   };
-  return Object.entries(blocks).flatMap(([who, block]) => {
+  const remotes = leafNodes.remotes.filter(({ disabled }) => !disabled).map(({ tls }) => ["hubs", tls] as const);
+  return [...Object.entries(blocks), ...remotes].flatMap(([who, block]) => {
     const { certFile = "", caFile = "", otherCerts = [] } = (block ?? {}) as Partial<NonNullable<NatsOptions["tls"]>>;
     const paths = [certFile, ...otherCerts.map((pair) => pair.certFile)];
     return [
@@ -47,37 +50,49 @@ function filesOf({ tls, cluster, webSocket, leafNodes, mqtt }: NatsOptions): Cer
 }
 
 /** The same for connections to an external NATS server. */
-export function ownCertificateWarnings({ tls }: StreamingOptions, system: System): string[] {
-  const { clientCert, clientCa } = tls;
-  return warningsOf([
+export function ownCertificateWarnings(streaming: StreamingOptions, system: System): string[] {
+  return watch(clientFilesOf(streaming), system)();
+}
+
+function clientFilesOf({ tls: { clientCert, clientCa } }: StreamingOptions): CertificateFile[] {
+  return [
     { path: clientCert, purpose: "client certificate", consequence: "NATS servers that check it refuse this one" },
     {
       path: clientCa,
       purpose: "certificate authority",
       consequence: "NATS servers with a certificate of it are not trusted",
     },
-  ], system);
+  ];
 }
 
-function warningsOf(files: readonly CertificateFile[], system: System): string[] {
-  const now = system.clock.wall();
-  return files.flatMap((file) => certificatesIn(file, system).flatMap((each) => lineOf(file, each, now, NOTICE)));
+/** A CA needs no warning if its file has a valid renewal with the same subject. */
+function watch(files: readonly CertificateFile[], system: System): () => string[] {
+  const read = files.filter(({ path }) => path !== "").map((file) => ({
+    file,
+    certificates: certificatesIn(file, system),
+  }));
+  return () => {
+    const now = system.clock.wall();
+    const lines = read.flatMap(({ file: { path, purpose, consequence }, certificates }) =>
+      certificates.flatMap((each) => {
+        const fault = validityFault(each, now);
+        const isRenewal = (other: CertificateFacts) => other.subject === each.subject && !validityFault(other, now);
+        if (fault === undefined || (purpose === "certificate authority" && certificates.some(isRenewal))) return [];
+        return [`${each.subject} in "${path}" ${fault} ${consequence}`];
+      })
+    );
+    return [...new Set(lines)];
+  };
 }
 
 function certificatesIn({ path, purpose }: CertificateFile, { files, network }: System): readonly CertificateFacts[] {
   return network.certificates(optionalTextFile(files, path, purpose) ?? "");
 }
 
-/** `notice` is the number of days before expiry at which to warn. */
-function lineOf(file: CertificateFile, certificate: CertificateFacts, now: Nanos, notice: bigint): string[] {
-  const fault = validityFault(certificate, now, notice);
-  return fault === undefined ? [] : [`${certificate.subject} in "${file.path}" ${fault} ${file.consequence}`];
-}
-
-function validityFault({ validFrom, validUntil }: CertificateFacts, now: Nanos, notice: bigint): string | undefined {
+function validityFault({ validFrom, validUntil }: CertificateFacts, now: Nanos): string | undefined {
   if (validUntil < now) return `has expired on ${dayOf(validUntil)}:`;
   if (validFrom > now) return `is not valid before ${dayOf(validFrom)}: until then`;
-  return validUntil < now + notice * DAY ? `expires on ${dayOf(validUntil)}: from then on` : undefined;
+  return validUntil < now + NOTICE * DAY ? `expires on ${dayOf(validUntil)}: from then on` : undefined;
 }
 
 function dayOf(time: Nanos): string {

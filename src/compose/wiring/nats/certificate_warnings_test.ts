@@ -15,28 +15,38 @@ function at(day: string): System {
   return { clock, files: systemFiles(), network: systemNetwork() } as unknown as System;
 }
 
-Deno.test("a certificate is warned of before its first day, from two weeks before its last one, and after it", () => {
+Deno.test("a certificate is warned of before its first day, from 30 days before its last one, and after it", () => {
   const nats = {
     tls: { certFile: path, caFile: "" },
     cluster: {},
     webSocket: {},
-    leafNodes: {},
+    leafNodes: { remotes: [] },
+    operators: {},
   } as unknown as NatsOptions;
   const warnings = (day: string) => certificateWarnings(nats, at(day));
   const rest = "clients that check it do not connect";
   assert.deepEqual(warnings("2019-12-31"), [`CN=odd in "${path}" is not valid before 2020-01-01: until then ${rest}`]);
-  assert.deepEqual(warnings("2020-12-17"), []);
-  assert.deepEqual(warnings("2020-12-19"), [`CN=odd in "${path}" expires on 2021-01-01: from then on ${rest}`]);
+  assert.deepEqual(warnings("2020-12-01"), []);
+  assert.deepEqual(warnings("2020-12-03"), [`CN=odd in "${path}" expires on 2021-01-01: from then on ${rest}`]);
   assert.deepEqual(warnings("2021-01-02"), [`CN=odd in "${path}" has expired on 2021-01-01: ${rest}`]);
 });
 
 Deno.test("a certificate that expires while the server runs is reported from then on", () => {
-  const nats = { tls: { certFile: path, caFile: path }, cluster: {}, webSocket: {}, leafNodes: {} };
-  const system = at("2020-12-31");
-  const invalid = watchCertificates(nats as unknown as NatsOptions, system);
+  const nats = {
+    tls: { certFile: path, caFile: path },
+    cluster: {},
+    webSocket: {},
+    leafNodes: { remotes: [] },
+    operators: {},
+  };
+  const system = at("2020-11-30");
+  const invalid = watchCertificates({ nats, streaming: { natsServer: "" } } as never, system);
   assert.deepEqual(invalid(), []);
   system.clock.wall = at("2021-01-02").clock.wall;
-  assert.deepEqual(invalid(), [`CN=odd in "${path}" has expired on 2021-01-01: clients that check it do not connect`]);
+  assert.deepEqual(invalid(), [
+    `CN=odd in "${path}" has expired on 2021-01-01: clients that check it do not connect`,
+    `CN=odd in "${path}" has expired on 2021-01-01: clients with a certificate of it are refused`,
+  ]);
 });
 
 Deno.test("the client certificate and the CA for an external NATS server are checked too", () => {

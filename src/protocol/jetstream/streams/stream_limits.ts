@@ -38,5 +38,7 @@ function ownLimits(limits: ChannelLimits, metadata: ReadonlyMap<string, string>)
   };
   const own = streamLimits(limits, config, indexed);
   // An earlier release left eviction to the store and did not record it, so the store must repeat it once.
-  return !supports({ version }, Feature.replicatedLimits) ? own : { ...own, maxMessages: 0, maxBytes: 0 };
+  if (!supports({ version }, Feature.replicatedLimits)) return own;
+  // An index expires its messages after its recovery, which needs them for a source's position and a consumer's losses.
+  return { ...own, maxMessages: 0, maxBytes: 0, ...indexed && { maxAge: 0n } };
 }

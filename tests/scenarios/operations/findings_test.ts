@@ -1,0 +1,73 @@
+/** Each finding appears with its metric, alert and remedy, and not in a similar healthy case. */
+import assert from "node:assert/strict";
+import { reasonsToWait } from "../../../src/commands/operator/restart_gate.ts";
+import type { Diagnosis } from "../../../src/protocol/monitoring/diagnosis.ts";
+import { loadReports, MessageTimes } from "../../../src/server/mod.ts";
+import { series, testRules } from "../../support/monitoring/alert_rules.ts";
+import { monitoredServer } from "../../support/monitoring/monitored_server.ts";
+import { MqttSite, SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { admin } from "./edge_site.ts";
+import { type Examined, FINDING_CASES } from "./finding_cases.ts";
+
+const { diagnose, metricsPage } = await loadReports();
+const query = new URLSearchParams();
+
+async function examine({ clock, leader }: MqttSite, what: Examined = leader) {
+  if (what instanceof SiteNode) {
+    const { findings }: Diagnosis = await admin(what, "doctor.info");
+    return { findings, metrics: (await what.server!.page("/metrics", query))!.body };
+  }
+  const server = monitoredServer(what);
+  const { findings } = await diagnose(server, { name: "", consumer: "", isSystem: true }, clock) as Diagnosis;
+  return {
+    findings,
+    metrics: (await metricsPage({ ...server, address: "a", nats: {} }, query, new MessageTimes(clock))).body,
+  };
+}
+
+for (const [code, { alert, remedy, run, ...options }] of Object.entries(FINDING_CASES)) {
+  Deno.test(`finding ${code}`, async () => {
+    const states: Awaited<ReturnType<typeof examine>>[] = [];
+    await new MqttSite({ ...options, timeout: 3_600_000 }).run(async (site) => {
+      await site.sleep(5_000);
+      for await (const what of run(site)) states.push(await site.sleep(1_000).then(() => examine(site, what)));
+    });
+    const [healthy, raised, remedied] = states;
+    assert.deepEqual([healthy!.findings, remedied!.findings], [[], []]);
+    const finding = raised!.findings.find((each) => each.code === code);
+    assert.ok(finding, JSON.stringify(raised!.findings));
+    assert.match(finding.remedy, remedy);
+    assert.deepEqual(states.map(({ metrics }) => metrics.includes(`code="${code}"`)), [
+      false,
+      alert !== undefined,
+      false,
+    ]);
+    if (alert === undefined) return;
+    await testRules([healthy!, raised!].map(({ metrics }, isRaised) => ({
+      ...series(metrics.split("\n").filter((line) => /^nss_(?!.*_bucket)/.test(line))),
+      promql_expr_test: [{
+        expr: `group(ALERTS{alertname="${alert}",alertstate="firing"})`,
+        eval_time: "12m",
+        exp_samples: isRaised ? [{ labels: "{}", value: 1 }] : [],
+      }],
+    })));
+  });
+}
+
+siteTest("the gate of a rolling restart waits for nodes, and for nothing else", { nodes: 3 }, async (site) => {
+  const state = async () =>
+    [(await admin(site.leader!, "cluster.info")).cluster, (await examine(site)).findings] as const;
+  const [follower] = site.followers;
+  await site.sleep(5_000);
+  await follower!.reload({ config: "max_payload: 2MB" });
+  const [cluster, findings] = await state();
+  assert.match(findings[0]!.cause, new RegExp(`differ in their max_payload: "\\w", "\\w" versus "${follower!.name}"`));
+  assert.deepEqual(reasonsToWait(cluster, findings), []);
+  const [first, ...others] = cluster.members;
+  assert.match(reasonsToWait({ ...cluster, members: [{ ...first, voter: false }, ...others] }, []).join(), /3 voters/);
+  assert.match(reasonsToWait({ ...cluster, members: [{ ...first, disk: "full" }, ...others] }, []).join(), /is full/);
+  follower!.kill();
+  assert.match(reasonsToWait(...await state()).join(), /has not responded/);
+  follower!.start();
+  await site.until(async () => reasonsToWait(...await state()).length === 0);
+});
