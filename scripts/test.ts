@@ -118,7 +118,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/simulation/streams/planted_bugs_test.ts",
 ];
 
-/** The long files that `.ci/run` runs against the binary, and that the `ci` suite therefore leaves out. */
+/** The long files that `.ci/run` runs against the binary or the bundle, and that the `ci` suite therefore leaves out. */
 export const BINARY_FILES: readonly string[] = ["tests/scenarios/deployment_test.ts", "tests/scenarios/docs_test.ts"];
 
 /** CI runs the simulations with `deno task sim`. Their long tests would take it beyond its 30 minutes. */

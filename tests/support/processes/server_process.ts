@@ -9,8 +9,8 @@ import { deadline } from "../deadline.ts";
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const substitute = Deno.env.get("STREAMING_SERVER");
 
-/** Whether the scenarios run this repository's server, from its sources or its binary, and not another one. */
-export const isOwnServer = substitute === undefined || substitute === `${root}dist/nats-streaming-server`;
+/** Whether the scenarios run this repository's server, from its sources or a build, and not another one. */
+export const isOwnServer = substitute === undefined || substitute.startsWith(`${root}dist/`);
 
 /** The command that runs the server from its sources. */
 export function serverCommand(): readonly string[] {
