@@ -210,8 +210,8 @@ const timingRows: readonly OptionRow[] = [
     kind: "duration",
     keys: ["raft_election_timeout"],
     help: "Time after which an undecided election is retried",
-    more: "At least the heartbeat timeout.",
-    defaultText: "1s, at least the heartbeat timeout",
+    more: "At least the heartbeat timeout; set it too if that exceeds 2s.",
+    defaultText: "1s",
     check: (value: number) => value !== 0 && value < 5 ? "ElectionTimeout is too low" : undefined,
   },
   {
