@@ -19,6 +19,7 @@ const SOURCE_LAG_MAX = 1_000;
 const SOURCE_SILENCE_MAX = 7 * SECOND;
 
 const REACH_ORIGIN = 'Start the server of the origin, and run "doctor" there: it says why its leaf remote is down. ' +
+  "If it is connected, check the permissions of the leaf node's user. " +
   "If that server is gone for good, remove the source.";
 const CORRECT_ERROR = "Correct what the error names. The copy is retried every 10 s.";
 const REPLACED = /origin stream was (recreated|restored)/;
