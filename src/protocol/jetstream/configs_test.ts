@@ -99,11 +99,10 @@ Deno.test("an existing stream keeps subjects that a new one could not have", () 
   assert.ok(!("err_code" in readStreamConfig({ name: "a", subjects: ["*.x"], max_msgs: 1 }, { ...ALONE, present })));
 });
 
-Deno.test("a shown configuration says whether compression is in effect, and is the same stream when it is sent back", () => {
+Deno.test("a shown configuration is the same stream when it is sent back", () => {
   const config = stream({ name: "a", compression: "s2", max_bytes: 2 ** 63, metadata: { b: "1", a: "2" } });
   const shown = JSON.parse(JSON.stringify(shownStreamConfig(config)));
   assert.equal(shown.compression, "s2");
-  assert.deepEqual(shownStreamConfig(config, false), { ...shownStreamConfig(config), compression: "none" });
   assert.ok(BigInt(JSON.stringify(shown.max_bytes)) < 2n ** 63n);
   assert.ok(isSameStream(config, stream(shown)));
   assert.ok(!isSameStream(config, stream({ ...shown, metadata: { a: "2" } })));

@@ -49,7 +49,7 @@ for (const [domain, options] of [["other", IN_DOMAIN], ["", { config: HUB }]] as
     await order(edge, "de");
     await hub.restart();
     await site.sleep(RECONNECT);
-    assert.match((await admin(edge, "doctor.info")).findings[0].remedy, /"nats consumer rm"/);
+    assert.match((await admin(edge, "doctor.info")).findings[0].remedy, /"nats consumer rm OUTBOX JS_SRC_\S+"/);
     await replaceDisk(other, other.files);
     await site.sleep(RECONNECT);
     assert.equal(await payloadsOf(other, "ALL"), "de");
