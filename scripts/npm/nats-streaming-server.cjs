@@ -51,6 +51,7 @@ const args = [
 // Use the system's certificate authorities and the container's memory limit, and poll for I/O often (see
 // src/system/runtime_environment.ts). Deno reads these variables only at start-up.
 process.env.DENO_TLS_CA_STORE ??= "system,mozilla";
+process.env.DENO_NO_UPDATE_CHECK ??= "1";
 process.env.DENO_USE_CGROUPS ??= "1";
 process.env.DENO_TOKIO_EVENT_INTERVAL ??= "2";
 process.env.DENO_TOKIO_GLOBAL_QUEUE_INTERVAL ??= "1";

@@ -3,7 +3,7 @@
  * server acts elsewhere, so this travels with the message. It only ever restricts what happens to it.
  */
 import { type ByteText, byteText, byteTextIn, sliceBytes } from "./bytes/byte_text.ts";
-import { BROKER_STREAM } from "./mqtt_names.ts";
+import { BROKER_STREAM, RESTORED_BROKER_STREAM } from "./mqtt_names.ts";
 
 export interface Provenance {
   /**
@@ -43,9 +43,14 @@ export function isInboxAt(bytes: Uint8Array, start: number, end: number): boolea
   return same === INBOX_BYTES.length || isInbox(byteTextIn(bytes, start, end));
 }
 
+/** The broker's stream, and a copy that is being restored, hold the messages of any topic under subjects of their own. */
+export function hidesSubjects(stream: string | undefined): boolean {
+  return stream === BROKER_STREAM || stream === RESTORED_BROKER_STREAM;
+}
+
 /** Returns the provenance of a reply with one message of the stream. */
 export function replyFrom(stream: string, subject: ByteText): Provenance {
-  if (stream !== BROKER_STREAM && subject.length < SOURCES_MAX) return { kind: "reply", sources: [subject] };
+  if (!hidesSubjects(stream) && subject.length < SOURCES_MAX) return { kind: "reply", sources: [subject] };
   const summary = new SubjectSummary(stream);
   summary.add(subject);
   return summary.reply;
@@ -57,9 +62,8 @@ export class SubjectSummary {
   #size = 0;
   #depth: number;
 
-  /** The broker's stream holds the messages of any topic, under subjects of its own. */
   constructor(stream: string | undefined) {
-    this.#depth = stream === BROKER_STREAM ? 0 : Infinity;
+    this.#depth = hidesSubjects(stream) ? 0 : Infinity;
   }
 
   /** The provenance of a reply with the messages so far. */

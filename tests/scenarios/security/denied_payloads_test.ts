@@ -49,6 +49,12 @@ async function readEverywhere(nc: NatsConnection, kind: Kind, run: (...args: str
   const retained = headers();
   retained.set("Mqtt-Retain", "true");
   await nc.request(`$MQTT.publish.${kind}.door`, PAYLOADS[kind], { headers: retained, ...PATIENT });
+  if (kind === "secret") {
+    const config = { deliver_subject: createInbox(), filter_subject: "r.secret.door" };
+    const seen = await watch(nc, config.deliver_subject);
+    await api(nc, "CONSUMER.CREATE.$MQTT_broker", { stream_name: "$MQTT_broker", config });
+    await eventually(() => seen[0], "the broker's record");
+  }
   const admin = (command: string, request: object) =>
     nc.request(`_STAN.admin.test-cluster.${command}`, JSON.stringify(request), PATIENT);
   await admin("retained.message", { topic: `${kind}/door` });

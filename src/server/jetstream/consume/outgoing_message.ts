@@ -8,7 +8,7 @@ import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import type { Consumer } from "../../../streaming/mod.ts";
 import { ackPrefix, AckSubjectWriter } from "./ack_subject.ts";
 import { pendingAfter } from "../read/contents.ts";
-import type { Provenance } from "../../../protocol/provenance.ts";
+import { ANY_SUBJECT, hidesSubjects, type Provenance, replyFrom } from "../../../protocol/provenance.ts";
 
 const NONE: Uint8Array = new Uint8Array(0);
 const NO_HEADERS = new TextEncoder().encode("NATS/1.0\r\n");
@@ -21,12 +21,15 @@ export interface Envelope {
   /** The subject of a channel-backed stream. */
   readonly subject: Uint8Array;
   readonly ackPrefix: Uint8Array;
+  /** Set if the stored subjects are not those to which deny lists apply. */
+  readonly provenance: Provenance | undefined;
 }
 
 export function envelopeOf(consumer: Consumer): Envelope {
   const { config } = consumer.sub.channel.stream;
   const subject = new TextEncoder().encode(config.subjects[0]);
-  return { consumer, subject, ackPrefix: ackPrefix(config.name, consumer.name) };
+  const provenance = hidesSubjects(config.name) ? replyFrom(config.name, ANY_SUBJECT) : undefined;
+  return { consumer, subject, provenance, ackPrefix: ackPrefix(config.name, consumer.name) };
 }
 
 /** One instance is reused for every delivery. It is valid while the store's buffer is. */
@@ -40,6 +43,7 @@ export class OutgoingMessage {
   readonly #reply = new AckSubjectWriter();
   #subject = NONE;
   #ackSubject = NONE;
+  #provenance: Provenance | undefined;
   /** Holds the headers in `[#start, #data)` and the data in `[#data, #end)`. */
   #payload = NONE;
   #start: Offset = 0;
@@ -65,6 +69,7 @@ export class OutgoingMessage {
     const parts = this.#parts;
     parts.find(stored, start, end);
     this.sequence = sequence;
+    this.#provenance = envelope.provenance;
     this.#varint.reset(stored, parts.timeStart, end);
     const timestamp = this.timestamp = parts.timeStart === 0 ? 0n : this.#varint.readInt64();
     const hasOwnSubject = consumer.sub.channel.stream.contents.fixedSubject === undefined;
@@ -94,7 +99,16 @@ export class OutgoingMessage {
       ? { payload: this.#payload, start: this.#start, data: this.#data, end: this.#end }
       : this.#with(header);
     const bus = this.#bus;
-    return bus.publishAs!(inbox, this.#subject, this.#ackSubject, payload, start, data, end, provenance) ||
+    return bus.publishAs!(
+      inbox,
+      this.#subject,
+      this.#ackSubject,
+      payload,
+      start,
+      data,
+      end,
+      this.#provenance ?? provenance,
+    ) ||
       (bus.connected && bus.isHeard!(inbox));
   }
 
