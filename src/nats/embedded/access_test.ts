@@ -84,6 +84,16 @@ Deno.test("a service on a leaf node learns the requester's account from its hub"
   });
 });
 
+Deno.test("a leaf node is told of no allow list that its user lacks", async () => {
+  const config = "authorization { users: [{ user: edge, password: p, permissions: { subscribe: { deny: secret } } }] }";
+  await withEmbedded(hubFrom(config), async (server) => {
+    const leaf = await RawNatsClient.connect(leafPort(server));
+    const info = await leaf.ask('CONNECT {"user":"edge","pass":"p","name":"edge"}\r\n');
+    assert.match(info, /"import":{"deny":\["secret"/);
+    assert.doesNotMatch(info, /"allow"/);
+  });
+});
+
 Deno.test("a leaf node cannot pass its user's deny list by a stored subject, a mapping or a domain", async () => {
   const config = `jetstream { domain: hub }
     mappings { alias: secret }

@@ -127,8 +127,8 @@ export function hubInfoLine(
       connect_info: true,
       remote_account: welcome.account,
       ...(welcome.isSystemAccount ? { acc_is_sys: true } : {}),
-      ...(welcome.rules?.subscribe === undefined ? {} : { import: welcome.rules.subscribe }),
-      ...(welcome.rules?.publish === undefined ? {} : { export: welcome.rules.publish }),
+      ...(welcome.rules?.subscribe === undefined ? {} : { import: announced(welcome.rules.subscribe) }),
+      ...(welcome.rules?.publish === undefined ? {} : { export: announced(welcome.rules.publish) }),
     }),
   };
   return encoder.encode(`INFO ${JSON.stringify(info)}\r\n`);
@@ -222,6 +222,11 @@ export function readLeafConnect(json: Uint8Array): LeafConnect | undefined {
     lang: fields.text("lang"),
     gateway: fields.text("gateway"),
   };
+}
+
+/** To nats-server, an empty allow list allows nothing. */
+function announced({ allow = [], deny = [] }: SubjectRules): SubjectRules {
+  return { ...allow.length > 0 && { allow }, ...deny.length > 0 && { deny } };
 }
 
 function rulesIn(value: unknown): SubjectRules {
