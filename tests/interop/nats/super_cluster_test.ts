@@ -29,7 +29,9 @@ async function startRegion(fixture: Scenario, region: Region, ports: Record<Regi
     }] }`;
     Deno.writeTextFileSync(`${fixture.folder}/${region}${i}.conf`, `${local(nodeText!.text)}\n${cluster}`);
     const name = `${region}${i}`;
-    return fixture.launch(["-c", `${name}.conf`, "-server_name", name, "-sd", name, "-a", "127.0.0.1", "-p", "-1"]);
+    return fixture.launch(["-c", `${name}.conf`, "-server_name", name, "-sd", name, "-a", "127.0.0.1", "-p", "-1"], {
+      env: { NODE: name },
+    });
   });
   await Promise.race(nodes.map((node) => node.leads()));
   const client = await connect({ port: hub.port, reconnect: false });
@@ -68,12 +70,9 @@ scenario("a client in either region uses the streams of both, and one region sur
     for (const domain of REGIONS) await use(client, domain, `from ${name}`);
   }
   await eventually(async () => (await streams.info("west_copy")).state.messages === 2 || undefined, "the mirror");
-  // Both clusters have the default cluster ID.
-  for (const [name, { nodes }] of Object.entries({ east, west })) {
-    for (const node of nodes) {
-      const { output } = await adminClientOf(await node.natsUrl())("cluster", "info");
-      assert.match(output, new RegExp(`^${name}0 `, "m"));
-    }
+  for (const name of REGIONS) {
+    const { output } = await adminClientOf(`nats://${east.client.getServer()}`)("cluster", "info", "-cid", name);
+    assert.match(output, new RegExp(`^${name}0 `, "m"));
   }
 
   await west.lose();
