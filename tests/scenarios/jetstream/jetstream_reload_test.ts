@@ -47,12 +47,11 @@ const hasApi = (nc: NatsConnection) => jetstreamManager(nc, { timeout: 500 }).th
 scenario("a reload enables JetStream with its store and key, and NATS clients stay", async (fixture) => {
   const block = `jetstream { store_dir: "${fixture.folder}", key: k }`;
   const { server, nc, page, reload } = await start(fixture, "");
-  const connections = (await page("/varz")).connections;
   await reload(block);
   await addStream(nc);
   assert.equal(await pay(nc), 1);
   const varz = await page("/varz");
-  assert.deepEqual([nc.info?.jetstream, nc.info?.version, varz.connections], [true, varz.version, connections]);
+  assert.deepEqual([nc.info?.jetstream, nc.info?.version, varz.connections], [true, varz.version, 1]);
   await reload("");
   assert.equal(await hasApi(nc), false);
   await reload(block);

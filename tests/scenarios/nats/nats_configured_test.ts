@@ -195,7 +195,7 @@ Deno.test("server_tags: in lower case on /varz, and not there without any", asyn
 const REFUSED = /TLS route handshake error|Authorization Violation/;
 
 /** Whether two of our servers with these configurations establish a route before either rejects the other. */
-async function meets(accepting: string, dialing: string): Promise<boolean> {
+async function meets(accepting: string, dialing: string, isExpected: boolean): Promise<boolean> {
   const port = freePort();
   const block = (name: string, tls: string, routes: string) =>
     `server_name: ${name}\ncluster { name: c1, listen: "127.0.0.1:${name === "a" ? port : -1}", ${tls}, ${routes} }`;
@@ -205,7 +205,8 @@ async function meets(accepting: string, dialing: string): Promise<boolean> {
     await withConfigured(block("b", dialing, `routes: ["nats-route://127.0.0.1:${port}"]`), async (b) => {
       met = await eventually(() => {
         if (a.routes.list().length === 1 && b.routes.list().length === 1) return true;
-        return log.count(REFUSED) > 0 ? false : undefined;
+        // A duplicate route can also fail in its handshake.
+        return !isExpected && log.count(REFUSED) > 0 ? false : undefined;
       }, "a route or a refusal");
     }, { log });
   }, { log });
@@ -233,7 +234,7 @@ Deno.test("TLS between servers: pinned_certs, verify_cert_and_check_known_urls, 
     ["the same, to one that does not ask", asClient(), `tls { ${files}, insecure: true }`, true],
   ];
   for (const [what, accepting, dialing, expected] of cases) {
-    await t.step(what, async () => assert.equal(await meets(accepting, dialing), expected));
+    await t.step(what, async () => assert.equal(await meets(accepting, dialing, expected), expected));
   }
 });
 

@@ -61,7 +61,7 @@ Deno.test("auth callout: an encrypted response from another server sets account,
 });
 
 Deno.test("auth callout: nobody else reads a request, and a client does nothing until its timeout", async () => {
-  await withStillTime({ ...optionsFrom(config()), ...HERE }, async (server, clock) => {
+  await withStillTime({ ...optionsFrom(config("", "APP: {}", 2)), ...HERE }, async (server, clock) => {
     const asked = Promise.withResolvers<void>();
     await serve(server.url, (request) => {
       if (userOf(request) !== "silence") return responseTo(request, { user: { aud: userOf(request) } });
@@ -144,7 +144,7 @@ Deno.test("auth callout: the request has the verified chain, without other certi
 });
 
 Deno.test("auth callout: a connection ends when the response's user expires", async () => {
-  await withStillTime({ ...optionsFrom(config()), ...HERE }, async (server, clock) => {
+  await withStillTime({ ...optionsFrom(config("", "APP: {}", 2)), ...HERE }, async (server, clock) => {
     const exp = Number(clock.wall() / 1_000_000_000n) + 5;
     await serve(server.url, (request) => responseTo(request, { user: { exp } }));
     const client = await logIn(server, "ann");

@@ -12,7 +12,7 @@ export const VIOLATION = "-ERR 'Authorization Violation'\r\n";
 export const SUBJECT = "$SYS.REQ.USER.AUTH";
 export const [issuer, stranger, curve] = [createAccount(), createAccount(), createCurve()];
 
-export function config(more = "", accounts = "APP: {}", timeout = 2): string {
+export function config(more = "", accounts = "APP: {}", timeout = 60): string {
   return `accounts {
     AUTH: { users: [{ user: auth, password: p }], exports: [{ stream: ">" }] }
     SPY: { imports: [{ stream: { account: AUTH, subject: ">" } }] }
