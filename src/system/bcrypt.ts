@@ -34,6 +34,8 @@ export async function sameAsHash({ password, hash, bytes }: BcryptRequest): Prom
 }
 
 function sameAsMosquittoHash(password: Uint8Array, { rounds, salt, digest }: MosquittoHash): boolean {
+  // Mosquitto admits no empty password, even if it is the listed one.
+  if (password.length === 0) return false;
   const [saltBytes, wanted] = [Buffer.from(salt, "base64"), Buffer.from(digest, "base64")];
   const computed = rounds === undefined
     ? createHash("sha512").update(password).update(saltBytes).digest()

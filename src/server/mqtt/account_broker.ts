@@ -216,7 +216,7 @@ export class AccountBroker {
     const { router, subscriptions } = this.#ready.parts;
     const matched = subscriptions.recipientsOf(message, undefined);
     const recipients = isServerReply
-      ? matched.filter(({ session }) => session.peer?.expectsResponse(message.subject))
+      ? matched.filter(({ session }) => session.peer?.takeResponse(message.subject))
       : matched;
     router.cast(message, recipients);
     return recipients.length > 0;

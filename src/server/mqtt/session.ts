@@ -24,8 +24,8 @@ export class Peer {
   held: ConnectionRequest[] | undefined;
   /** Set once the connection has wanted retained messages. */
   feed: RetainedFeed | undefined;
-  /** Its latest response topics, as subjects, the oldest first. */
-  #responses: Set<string> | undefined;
+  /** Its latest response topics, as subjects, the oldest first, each with the number of acks that it awaits. */
+  #responses: Map<string, number> | undefined;
   readonly token: string;
   readonly pacedBytes: number | undefined;
   readonly window: number;
@@ -41,15 +41,19 @@ export class Peer {
   }
 
   expectResponse(subject: string): void {
-    const responses = this.#responses ??= new Set();
+    const responses = this.#responses ??= new Map<string, number>();
+    const awaited = responses.get(subject) ?? 0;
     responses.delete(subject);
-    responses.add(subject);
-    const [oldest = ""] = responses;
+    responses.set(subject, awaited + 1);
+    const [oldest = ""] = responses.keys();
     if (responses.size > RESPONSES_MAX) responses.delete(oldest);
   }
 
-  expectsResponse(subject: string): boolean {
-    return this.#responses?.has(subject) === true;
+  /** Each publish admits one ack, so that other users cannot go on directing theirs to this connection. */
+  takeResponse(subject: string): boolean {
+    const awaited = this.#responses?.get(subject) ?? 0;
+    if (awaited > 0) this.#responses?.set(subject, awaited - 1);
+    return awaited > 0;
   }
 
   send(event: BrokerEvent): void {

@@ -134,3 +134,15 @@ siteTest("Nats-Request-Info of a client reaches no MQTT subscriber: live, retain
     assert.deepEqual({ ...(await subscriber.receive()).properties?.userProperties }, { a: "1", b: "2" });
   }
 });
+
+siteTest("a response topic gets one ack for each of the client's own publishes", {}, async (site) => {
+  const [nats, device] = [await site.leader!.nats(), await site.connect("device")];
+  await nats.publish("$JS.API.STREAM.CREATE.S", '{"name":"S","subjects":["s.*"]}', { reply: "_INBOX.a" });
+  await site.sleep(100);
+  await device.subscribe("acks");
+  for (let i = 0; i < 2; i++) await device.publish("s/a", "x", 0, { properties: { responseTopic: "acks" } });
+  await site.sleep(100);
+  await nats.publish("s.a", "x", { reply: "acks" });
+  await site.sleep(100);
+  assert.equal((await device.drain()).length, 2);
+});

@@ -49,3 +49,23 @@ scenario("without a password file, allow_anonymous admits any login as anonymous
   assert.deepEqual(await rightsOf("admin", "secret"), [true, true]);
   assert.equal(await logIn("tenant", "mistyped"), undefined);
 });
+
+scenario("a wrong login does not become no_auth_user", async (fixture) => {
+  const logIn = await brokerWith(
+    fixture,
+    "allow_anonymous: true",
+    "authorization { users: [{ user: a, password: p }] }, no_auth_user: a",
+  );
+  assert.deepEqual([await logIn("a", "p"), await logIn("a", "wrong"), await logIn("x", "y")].map(Boolean), [
+    true,
+    false,
+    false,
+  ]);
+});
+
+scenario("an empty password of the password file admits nobody", async (fixture) => {
+  const salt = Buffer.alloc(12, 7);
+  const hash = [salt, pbkdf2Sync("", salt, 101, 64, "sha512")].map((each) => each.toString("base64")).join("$");
+  Deno.writeTextFileSync(`${fixture.folder}/passwords`, `empty:$7$101$${hash}\n`);
+  assert.equal(await (await brokerWith(fixture, "password_file: passwords"))("empty", ""), undefined);
+});

@@ -167,8 +167,9 @@ function mqttLogins(nats: NatsOptions, mqtt: NatsMqttOptions, endpoint: Endpoint
     ...logins,
     users: [...shared.filter(({ user }) => user !== GUEST || logins.noAuthUser === GUEST), ...listed],
     ...(isAnonymousAllowed || isGuestAnonymous) && { anonymous: home },
-    // As in Mosquitto, where many devices send a factory login.
-    ...(isAnonymousAllowed || isGuestAnonymous) && mqtt.passwords === undefined && { ignoresWrongLogins: true },
+    // As in Mosquitto, where many devices send a factory login. It must not gain the rights of `no_auth_user`.
+    ...(isAnonymousAllowed || isGuestAnonymous) && mqtt.passwords === undefined &&
+      (logins.noAuthUser ?? GUEST) === GUEST && { ignoresWrongLogins: true },
     ...usesCommonName && { commonNames: mayBeUnlisted ? { unlisted: home } : {} },
     ...isWebSocket && certificateRulesOf(mqttTlsForWebSocket(nats, mqtt)),
   };
