@@ -94,6 +94,23 @@ Deno.test("a leaf node is told of no allow list that its user lacks", async () =
   });
 });
 
+Deno.test("a restore reaches no client or leaf node to which some data is denied", async () => {
+  const config = `authorization { users: [
+    { user: admin, password: p }, { user: denied, password: p, permissions: { subscribe: { deny: secret } } }
+  ] }`;
+  await withEmbedded(hubFrom(config), async (server) => {
+    const [admin, client] = [await open(server, "admin", "SUB > 1\r\n"), await open(server, "denied", "SUB > 1\r\n")];
+    const leaf = await openLeaf(server, "denied");
+    await leaf.ask("LS+ >\r\n");
+    const restores = ["$JS.SNAPSHOT.RESTORE.S.x", "_STAN.admin.c.restore.stream", "_STAN.admin.c.restore.messages"];
+    const heard = await admin.ask([...restores, "open"].map((subject) => `PUB ${subject} 0\r\n\r\n`).join(""));
+    assert.deepEqual(subjectsIn(heard), [...restores, "open"]);
+    for (const reader of [client, leaf]) {
+      assert.doesNotMatch(await reader.until((text) => text.includes("open")), /restore/i);
+    }
+  });
+});
+
 Deno.test("a leaf node cannot pass its user's deny list by a stored subject, a mapping or a domain", async () => {
   const config = `jetstream { domain: hub }
     mappings { alias: secret }

@@ -53,7 +53,8 @@ export class LeafRights {
 
   /** Whether the peer may receive the message. */
   mayReceive(message: Message): boolean {
-    return !message.isInternal && !this.#outgoing.withholdsPayload(message);
+    return !message.isInternal && !this.#outgoing.withholdsPayload(message) &&
+      !this.#outgoing.withholdsRestore(message);
   }
 
   /** Returns the peer's message to pass on, or why the subjects that it names are refused. */
@@ -63,6 +64,7 @@ export class LeafRights {
 
   /** Whether the peer may send the message, which has been mapped if `isMapped`. */
   maySend(message: Message, isMapped: boolean): boolean {
+    if (this.#restrictsReaders && this.#incoming.withholdsRestore(message)) return false;
     if (!message.isRenamed) return !isMapped || !this.#incoming.withholds(message);
     const destination = message.subjectText;
     // A command's handler would act on the stored subject, whereas permissions name the destination.

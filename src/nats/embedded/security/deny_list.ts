@@ -6,6 +6,9 @@ import { covers, splitEntry, wireEntries } from "../subjects/mod.ts";
 import { ANY_SUBJECT } from "../../../protocol/provenance.ts";
 
 const DOLLAR = 36;
+const UPPER_J = 74;
+const UPPER_S = 83;
+const RESTORE = /^(\$JS\.SNAPSHOT\.RESTORE\.|_STAN\.admin\..+\.restore\.(messages|stream)$)/;
 const REQUEST_PREFIX = /^(\$MQTT\.publish\.|\$JS\.([^.]+\.)?API\.(?=\$))/;
 /** Denying the subjects of the protocols themselves says nothing about data of unknown subjects. */
 const PROTOCOL = /^(_STAN\.|_INBOX|\$SYS\.|\$JS\.)/;
@@ -59,6 +62,14 @@ export class DenyList {
     if (message.provenance?.sources.some((source) => this.overlaps(source, queue))) return true;
     const requested = requestedSubjectOf(message);
     return requested !== undefined && this.denies(requested, queue);
+  }
+
+  /** A backup on its way to the server can hold any subject. Routes do not ask, because they lead to that server. */
+  withholdsRestore(message: Message, queue?: ByteText): boolean {
+    if (this.isEmpty) return false;
+    const second = message.buffer[message.subjectStart + 1];
+    return (second === UPPER_J || second === UPPER_S) && this.overlaps(ANY_SUBJECT, queue) &&
+      RESTORE.test(message.subjectText);
   }
 }
 

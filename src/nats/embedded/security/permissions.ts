@@ -129,6 +129,7 @@ export class Permissions {
     const deny = this.#subscribeDeny;
     // A literal subscription on a denied subject was refused in the first place.
     if (literal ? deny.withholdsPayload(message, queue) : deny.withholds(message, queue)) return false;
+    if (deny.withholdsRestore(message, queue)) return false;
     // Between servers this publish must pass, because only the streaming server knows whether its channel is a stream.
     const channel = deny.isEmpty ? undefined : stanChannelOf(message);
     if (channel !== undefined && deny.denies(channel, queue)) return false;
