@@ -44,6 +44,8 @@ export interface FileContext {
   writtenAt: Millis;
   /** No slice has more bytes. */
   largestSlice: number;
+  /** The files `.first` and `.sparse` that channels lack. A purge or a compaction creates them for good. */
+  missingMarkers: number;
   /** Provides the space for the steps that free space: see `space_reserve.ts`. */
   reserve: {
     readonly available: number;

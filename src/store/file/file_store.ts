@@ -258,6 +258,7 @@ class FileStore implements Store {
     if (refusal !== undefined) throw new StoreFailed("refused", refusal);
     const directory = this.#directories.choose(name);
     const messages = new FileMessageLog(name, directory, this.limitsOf(name), this.#context);
+    this.#context.missingMarkers += messages.missingMarkers;
     const subscriptions = new FileSubscriptionsLog(name, directory, this.#context);
     const metadata = new FileMetadataLog(directory, this.#context);
     const channel = { name, directory, messages, subscriptions, notes: metadata };
@@ -329,6 +330,7 @@ class FileStore implements Store {
     this.#context.blockPool.maintain();
     const slices = this.#channels.values().map(({ messages }) => messages.largestSlice);
     this.#context.largestSlice = slices.reduce((largest, bytes) => Math.max(largest, bytes), 0);
+    this.#context.missingMarkers = this.#channels.values().reduce((sum, each) => sum + each.messages.missingMarkers, 0);
     const pauses = new Pauses(this.#context.ports.clock);
     for (const channel of [...this.#channels.values()]) {
       if (pauses.isDue) await pauses.pause();

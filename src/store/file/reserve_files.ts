@@ -1,7 +1,6 @@
 /** The files that only take up space: `.reserve` holds bytes, and the empty `.reserve.1` and so on hold inodes. */
 import { FileFailed, type OpenFile } from "../../ports/files.ts";
 import { fileSize } from "../../ports/whole_file.ts";
-import { RESERVED_FILES } from "../../protocol/disk_budget.ts";
 import { type FileStorePorts, join } from "./context.ts";
 
 const WRITE_BYTES = 128 * 1024, RANDOM_BYTES = 64 * 1024;
@@ -20,7 +19,7 @@ export class ReserveFiles {
   /** Reads what an earlier run or an operator has left. A file that cannot be opened keeps its last known size. */
   examine(): void {
     const { files } = this.#ports;
-    for (this.files = 0; this.files < RESERVED_FILES && files.exists(`${this.#path}.${this.files + 1}`);) this.files++;
+    for (this.files = 0; files.exists(`${this.#path}.${this.files + 1}`);) this.files++;
     succeeds(() => this.bytes = files.exists(this.#path) ? fileSize(files, this.#path) : 0);
   }
 
@@ -40,7 +39,7 @@ export class ReserveFiles {
 
   /** Throws FileFailed. */
   addFiles(count: number): void {
-    for (const end = Math.min(RESERVED_FILES, this.files + count); this.files < end; this.files++) {
+    for (const end = this.files + count; this.files < end; this.files++) {
       this.#ports.files.open(`${this.#path}.${this.files + 1}`, { mode: "create" }).close();
     }
   }

@@ -35,6 +35,8 @@ const RECOVERED_MARGINS = 4, RECOVERED_TIME: Millis = 10_000;
 const ALLOCATION_SLACK = 32 * 1024;
 /** A compaction creates a slice, `.sparse` and `.first`. */
 const STEP_FILES = 4;
+/** Each held inode is a file. Those for further markers are only kept from the store's own writes. */
+const HELD_MARKERS_MAX = 1_000;
 /** The reserve grows by at most this much in one blocking step. */
 const GROWTH_MAX = 72 * 1024 * 1024;
 /** A larger slice is not covered, because the rest of the disk could then not hold live data of half its size. */
@@ -102,6 +104,10 @@ export class FileReserve implements SpaceReserve {
     }
   }
 
+  get #files(): number {
+    return RESERVED_FILES + Math.min(this.#context.missingMarkers, HELD_MARKERS_MAX);
+  }
+
   get #forRecords(): number {
     return Math.floor(recordReserve(this.#context.budget.margin) / 8);
   }
@@ -122,7 +128,7 @@ export class FileReserve implements SpaceReserve {
       held.releaseBytes(held.bytes - this.#size);
       this.room();
     }
-    const isShort = held.bytes < this.#size || (this.#size > 0 && held.files < RESERVED_FILES);
+    const isShort = held.bytes < this.#size || (this.#size > 0 && held.files < this.#files);
     if (isShort && now >= this.#failedAt + RETRY_DELAY) this.#grow();
     this.#isSpent &&= held.bytes < this.#size;
     return this.#isSpent ? this.#lack() : undefined;
@@ -135,7 +141,7 @@ export class FileReserve implements SpaceReserve {
     const unused = free - diskBudget(size).margin - this.#lent - this.#unflushed().bytes;
     try {
       this.#held.addBytes(Math.min(this.#size - this.#held.bytes, unused, GROWTH_MAX));
-      this.#held.addFiles(freeFiles - 2 * STEP_FILES);
+      this.#held.addFiles(Math.min(this.#files - this.#held.files, freeFiles - 2 * STEP_FILES));
     } catch (error) {
       // Any other failure says nothing about the space, and the store's own writes will report it.
       if (!(error instanceof FileFailed)) throw error;
@@ -145,7 +151,7 @@ export class FileReserve implements SpaceReserve {
   }
 
   room(): Room | undefined {
-    const { ports: { clock }, options, largestSlice } = this.#context;
+    const { ports: { clock }, options, largestSlice, missingMarkers } = this.#context;
     const [space, unflushed] = [this.#space(), this.#unflushed()];
     this.#measuredAt = clock.now();
     this.device = space.device;
@@ -156,7 +162,12 @@ export class FileReserve implements SpaceReserve {
     const owed = Math.max(0, this.#size - this.#held.bytes) + unflushed.bytes;
     const { bytes, margin, headroom = 0, files = Infinity } = roomOn(space, owed, slice);
     // A step in progress writes into its own part of the reserve, which must not count against the others.
-    const room = { bytes, margin, headroom: headroom + this.#lent, files: files + this.#held.files - unflushed.files };
+    const room = {
+      bytes,
+      margin,
+      headroom: headroom + this.#lent,
+      files: files + this.#held.files - unflushed.files - missingMarkers,
+    };
     this.#context.isLowOnSpace = isLow(room);
     this.#report(room);
     return this.#left = room;

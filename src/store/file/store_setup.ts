@@ -47,6 +47,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     isLowOnSpace: false,
     writtenAt: ports.clock.now(),
     largestSlice: 0,
+    missingMarkers: 0,
     reserve: { available: Infinity, lend: (_, step) => step(), makeFree: () => false, spend: () => false },
     tick: ports.clock.wall(),
     expiredUpTo: NONE_EXPIRED,

@@ -94,3 +94,13 @@ diskTest(
     assert.equal(kept.fatal, undefined);
   },
 );
+
+diskTest("without inodes, many streams are purged in part and compacted", [4 * DISK], async (user) => {
+  const names = Array.from({ length: 40 }, (_, i) => `S${i}`);
+  for (const name of names) await user.createStream(name);
+  await user.fill((i) => user.publish(`S${i % names.length}.a`));
+  user.site.nodes.forEach(takeInodes);
+  for (const name of names) await user.api(`STREAM.PURGE.${name}`, { keep: 1 });
+  await user.expectResumed("S0");
+  assert.equal(user.site.leader!.log.count(/Cannot record/), 0);
+});

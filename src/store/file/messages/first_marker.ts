@@ -32,6 +32,10 @@ export class FirstMarker {
     this.#isKept = context.options.replicated;
   }
 
+  get exists(): boolean {
+    return this.#persisted !== undefined;
+  }
+
   /** `names`: the files in the channel's directory. An existing `.first` is honoured and kept up to date. */
   found(names: ReadonlySet<string>): void {
     this.#isKept ||= names.has(NAME);

@@ -132,6 +132,10 @@ export class FileMessageLog implements MessageLog {
     return this.#held.lastTimestamp;
   }
 
+  get missingMarkers(): number {
+    return Number(!this.firstMarker.exists) + Number(!this.sparseMark.isSet);
+  }
+
   /**
    * Installs the recovered slices (ascending) and the `missing` ones. Then reapplies earlier evictions, and the limits.
    */
