@@ -48,9 +48,12 @@ export class JetStreamHost {
     const { jetstream: isEnabled, jetstreamDomain: domain, serverName } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
+    const varz = `${this.#options.httpBasePath.replace(/\/$/, "")}/varz`;
+    let natsName: string | undefined = serverName || undefined;
     const settings = {
       domain,
       serverName,
+      natsName: () => natsName ??= JSON.parse(nats.page(varz, new URLSearchParams())?.body ?? "{}").server_name ?? "",
       systemBus: () => nats.systemBus?.(),
       ...this.placement,
       storeLimits: this.#storeLimits,

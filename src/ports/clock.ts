@@ -36,6 +36,8 @@ export interface TimeReport {
   readonly trusted: Nanos | undefined;
   /** The `ClockSteps` that the node has listed, if the record lacks some. */
   readonly steps: string;
+  /** When the node started, on this node's monotonic clock. */
+  readonly startedAt?: Millis;
 }
 
 /** What the wall time was when the monotonic clock showed 0. The two are equal if it is certain. */

@@ -101,7 +101,8 @@ export class AgreedTime {
   reported({ nodeId, age, trustedTime, clockSteps }: Presence, askedAt: Millis): void {
     const isOlder = trustedTime > 0 && age > this.#deps.clock.now() - this.#startedAt;
     const trusted = isOlder ? nanosFromMillis(trustedTime) + RESOLUTION - nanosFromMillis(askedAt) : undefined;
-    this.reports = [...this.#reports.set(nodeId, { trusted, steps: clockSteps }).values()];
+    const report = { trusted, steps: clockSteps, startedAt: this.#deps.clock.now() - age };
+    this.reports = [...this.#reports.set(nodeId, report).values()];
   }
 
   async #surveyAll(): Promise<void> {

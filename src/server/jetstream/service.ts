@@ -30,6 +30,8 @@ export interface JetStreamDependencies extends AccountDependencies {
   readonly accounts?: JetStreamAccounts | undefined;
   /** The name of the NATS server; empty if it has none. */
   readonly serverName?: string;
+  /** The NATS server's name, which by default is its id. */
+  readonly natsName?: () => string;
   /** Opens a bus in an account other than the streaming account. */
   readonly busIn: (account: string) => MessageBus;
 }

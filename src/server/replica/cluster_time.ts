@@ -107,6 +107,11 @@ export class ClusterTime implements ClusterClock {
     };
   }
 
+  /** When the youngest other member started, on the monotonic clock. */
+  get latestStart(): Millis {
+    return Math.max(...(this.#reports ?? []).map(({ startedAt = -Infinity }) => startedAt));
+  }
+
   now(): Millis {
     return this.#deps.clock.now();
   }

@@ -14,6 +14,8 @@ const BUSY_INTERVAL: Millis = 60_000;
 const IDLE_INTERVAL: Millis = 900_000;
 /** A young process records more often, so that a series of short runs counts too. */
 const INTERVAL_MIN: Millis = 5_000;
+/** A member applies entries as they are committed after about this time. */
+const START_TIME: Millis = 10_000;
 const PART_OF_UPTIME = 1 / 4;
 
 export class TimeRecorder {
@@ -55,7 +57,10 @@ export class TimeRecorder {
     const { state } = this.#machine;
     const isBusy = state.digest !== this.#digest;
     const early = Math.max(INTERVAL_MIN, (this.#clock.now() - this.#startedAt) * PART_OF_UPTIME);
-    if (!isFinal && unrecorded < Math.min(early, isBusy ? BUSY_INTERVAL : IDLE_INTERVAL)) return false;
+    // A member whose clock is behind counts on from the last record that it applies, however old that is.
+    const hasNewMember = this.#clock.latestStart + START_TIME > this.#clock.now() - unrecorded;
+    const interval = hasNewMember ? INTERVAL_MIN : isBusy ? BUSY_INTERVAL : IDLE_INTERVAL;
+    if (!isFinal && unrecorded < Math.min(early, interval)) return false;
     return isBusy || state.channels.values().some((channel) => this.#isAging(channel));
   }
 

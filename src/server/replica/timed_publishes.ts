@@ -10,6 +10,7 @@ import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import { isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
 import { type Channel, isAhead, needsMark, type State } from "../../streaming/mod.ts";
 import type { ClusterTime } from "./cluster_time.ts";
+import { hasLifetimes } from "../../protocol/moved_times.ts";
 
 /** A publish with an older time is a copy, which keeps the time of its original. */
 const FRESH: Nanos = 60_000_000_000n;
@@ -84,11 +85,12 @@ export class TimedPublishes {
   /** Returns how far the publish's time is from the elapsed time `now`. Usually that is the server's `offset`. */
   #offsetOf({ time }: Publish, channel: Channel | undefined, offset: Nanos, now: Nanos, since: Nanos): Nanos {
     const own = time - now;
-    if (channel?.stream?.config.mirror === undefined || channel.limits.maxAge === 0n) {
+    if (channel?.stream?.config.mirror === undefined || !hasLifetimes(channel.stream.config)) {
       // The clock may have stepped while the publish was prepared.
       const former = now - since < PREPARATION ? this.#former ?? offset : offset;
       return distance(own, former) < distance(own, offset) && distance(own, former) < PREPARATION ? former : offset;
     }
+    // A channel with TTLs has no `maxAge`, and so gets the least slack.
     const slack = channel.limits.maxAge / MIRROR_PARTS + MIRROR_SLACK_MIN;
     if (distance(own, offset) <= slack) return offset;
     const mark = channel.timeMarks.at(-1);

@@ -13,9 +13,10 @@ import { loadRelease } from "../../support/virtual/released_program.ts";
 import { MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { SocketProcess } from "../../support/virtual/socket_net.ts";
 import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
-import { DISK, diskTest } from "../full_disks/disk_user.ts";
+import { DISK, diskTest, DiskUser } from "../full_disks/disk_user.ts";
 import { ask, HUB, startEdge } from "../operations/edge_site.ts";
 import "../../../src/server/admin/mod.ts";
+import "../../../src/interop/nats_backup/mod.ts";
 
 const LIFETIME = 40;
 const [HOUR, DAY] = [3_600_000, 86_400_000];
@@ -422,6 +423,66 @@ for (const error of [-DAY, DAY]) {
     },
   );
 }
+
+for (const error of [-DAY, DAY]) {
+  siteTest(
+    `a mirror keeps messages for their TTL if its origin is off by ${error} ms`,
+    { config: HUB },
+    async (site) => {
+      const [hub, edge] = [site.leader!, await startEdge(site)];
+      setClock(edge, error);
+      await ask(edge, "$JS.API.STREAM.CREATE.LOG", { name: "LOG", subjects: ["log"], allow_msg_ttl: true });
+      const mirror = { name: "LOG", external: { api: "$JS.shop.API" } };
+      await ask(hub, "$JS.API.STREAM.CREATE.COPY", { name: "COPY", mirror, max_age: 2 * NANOS, allow_msg_ttl: true });
+      await publish(edge, "log", `Nats-TTL: ${LIFETIME}s`);
+      await publish(edge, "log");
+      await site.sleep(5_000);
+      await hub.restart();
+      for (const [wait, count] of [[LIFETIME - 10, 2], [10, 1], [LIFETIME, 0]] as const) {
+        await site.sleep(wait * 1_000);
+        assert.equal(await countOf(site, "COPY"), count);
+      }
+    },
+  );
+}
+
+siteTest("a node that restarts long after the last record loses no running time", { nodes: 3 }, async (site) => {
+  await begin(site);
+  await reboot(site, -DAY);
+  await site.sleep(150_000);
+  await publish(site.leader!, "ttl", "Nats-TTL: 100s");
+  const end = site.clock.now() + 100_000;
+  for (const node of site.followers) {
+    await site.sleep(25_000);
+    await node.restart();
+    await site.sleep(8_000);
+    await makeLeader(site, node);
+  }
+  await site.until(async () => await countOf(site, "ttl") === 0);
+  assert.ok(Math.abs(site.clock.now() - end) < 4_000, `${site.clock.now() - end} ms late`);
+});
+
+siteTest("the nats tool's backup of a host that has started a day behind keeps the ages", {}, async (site) => {
+  await begin(site);
+  await reboot(site, -DAY);
+  await publish(site.leader!, "channel");
+  const source = new DiskUser(site);
+  const chunks: Uint8Array[] = [];
+  source.nats.subscribe("_INBOX.backup", ({ buffer, replyStart, replyEnd, payloadStart, payloadEnd }) => {
+    chunks.push(buffer.slice(payloadStart, payloadEnd));
+    if (replyEnd > replyStart) source.nats.publish(buffer.slice(replyStart, replyEnd), new Uint8Array(0));
+  });
+  const { config } = await source.api("STREAM.SNAPSHOT.channel", { deliver_subject: "_INBOX.backup" });
+  site.awaitsImports = true;
+  await site.until(() => chunks.at(-1)?.length === 0);
+  const target = new DiskUser(site, await site.startOther("target", ""));
+  await site.sleep(1_000);
+  const { deliver_subject: subject } = await target.api("STREAM.RESTORE.channel", { config });
+  site.awaitsImports = true;
+  for (const chunk of chunks) await target.request(subject, chunk);
+  await site.sleep(3_000);
+  assert.equal(await target.count("channel"), 2);
+});
 
 siteTest("restored timestamps that are ahead keep nothing from expiring", {}, async (site) => {
   const files = await backUpAndReplace(site, 3_650 * DAY, false);

@@ -128,7 +128,7 @@ function isStepDown(value: object): value is StepDown {
 }
 
 export interface ApiDependencies {
-  readonly serverName?: string;
+  readonly natsName?: () => string;
   readonly bus: MessageBus;
   readonly publisher: Pick<Publisher, "flush" | "drain" | "replies">;
   readonly outbound: Pick<Outbound, "leading">;
@@ -378,7 +378,7 @@ export class Api {
   }
 
   #publish(type: string, { names, reply, subject = "", text, client }: ApiRequest, result: object): void {
-    const { bus, journal, serverName = "" } = this.#deps;
+    const { bus, journal, natsName } = this.#deps;
     const response = this.#jsonOf(type, result);
     const bytes = encoder.encode(response);
     const stored = "message" in result ? result.message as { readonly subject: string } : undefined;
@@ -388,7 +388,13 @@ export class Api {
     else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length, provenance);
     // The audit advisory must not reveal messages to its subscribers.
     if (stored !== undefined) return;
-    this.#advisories.audit({ server: journal.nodeId || serverName, client, subject, request: text, response });
+    this.#advisories.audit({
+      server: journal.nodeId || (natsName?.() ?? ""),
+      client,
+      subject,
+      request: text,
+      response,
+    });
   }
 
   #jsonOf(type: string, result: object): string {

@@ -91,7 +91,9 @@ export class SnapshotMessages {
     this.last = last;
     const { clock } = this.#deps;
     const moves = hasLifetimes(this.#channel.stream.config);
-    this.#move = moves ? moveTo(clock.agesIn(this.#channel), clock.reading.offset) : undefined;
+    // By a clock that is known to be behind, the messages would look old where they are restored.
+    const { offset, highest = offset, behindSince } = clock.reading;
+    this.#move = moves ? moveTo(clock.agesIn(this.#channel), behindSince === undefined ? offset : highest) : undefined;
     this.lastTimestamp = this.#move?.(last, lastTimestamp) ?? lastTimestamp;
   }
 
