@@ -124,7 +124,7 @@ for (const nodes of [1, 3] as const) {
     for (let i = 0; i < 2; i++) {
       const client = await connect();
       client.send(packet);
-      assert.equal(await client.closeReason(), 0x89);
+      assert.equal(await client.closeReason(), undefined);
       await site.sleep(3_000);
       await site.leader!.restart();
     }
@@ -148,7 +148,7 @@ for (const [replaced, full] of ["ab", "ba"]) {
     for (let i = 0; i < 3; i++) {
       const client = await site.connect("pub", { ...A, ...PERSISTENT });
       client.send({ cmd: "publish", topic: "s/a", payload: "second", qos: 2, messageId: 9 });
-      assert.equal(await client.closeReason(), 0x89);
+      assert.equal(await client.closeReason(), undefined);
       await site.sleep(3_000);
       if (i === 0) await api(site, replaced!, "STREAM.DELETE.S").then(create);
       await site.leader!.restart();
@@ -272,7 +272,7 @@ scenario("QoS 2 messages that are half done at a backup are stored once after th
   first.send(packet(1));
   await first.next("pubrec");
   first.send(packet(2));
-  assert.equal(await first.closeReason(), 0x89);
+  assert.equal(await first.closeReason(), undefined);
   await origin.admin("backup", `${fixture.folder}/copy`, "--fast", "--channels", "$JS.>");
 
   const target = await start("two");

@@ -65,7 +65,7 @@ siteTest("a repetition that the first copy keeps out of a stream is not refused"
   publisher.send({ cmd: "publish", topic: "s", payload: "1", qos: 1, messageId: 1 });
   await site.sleep(100);
   leader.kill();
-  assert.equal(await publisher.closeReason(), 0x89);
+  assert.equal(await publisher.closeReason(), undefined);
   assert.deepEqual(publisher.inbox.map(({ cmd }) => cmd), ["disconnect"]);
 });
 
@@ -76,7 +76,7 @@ siteTest("a client's duplicate is refused only if no copy can be stored", { conf
   assert.equal(await publisher.publish("s", "too large", 1, { dup: true }), 0x80);
   assert.equal(await publisher.publish("a", LARGE), 0);
   publisher.send({ cmd: "publish", topic: "a", payload: LARGE, qos: 1, messageId: 2, dup: true });
-  assert.equal(await publisher.closeReason(), 0x89);
+  assert.equal(await publisher.closeReason(), undefined);
 });
 
 const IF_EMPTY = { properties: { userProperties: { "Nats-Expected-Last-Sequence": "0" } } };

@@ -7,6 +7,7 @@ import {
   ask,
   collecting,
   createOutbox,
+  edgeConfig,
   HUB,
   order,
   payloadsOf,
@@ -250,3 +251,24 @@ siteTest(
     assert.deepEqual([await payloadsOf(hub, "ALL"), (await admin(hub, "doctor.info")).findings], ["abcd", []]);
   },
 );
+
+siteTest("the consumer of a host that has lost its power is deleted when its connection ends", {
+  config: `${HUB}\njetstream { store_dir: "/data", domain: hub }`,
+}, async (site) => {
+  const hub = site.leader!;
+  await createOutbox(hub);
+  const consumers = async () => (await ask(hub, "$JS.API.CONSUMER.NAMES.OUTBOX", "")).consumers.length;
+  const start = async (name: string) => {
+    const edge = await site.startOther(name, `${edgeConfig()}\nstreaming { id: ${name} }`);
+    await ask(edge, "$JS.API.STREAM.CREATE.ALL", {
+      name: "ALL",
+      sources: [{ name: "OUTBOX", external: { api: "$JS.hub.API" } }],
+    });
+    await site.sleep(RECONNECT);
+  };
+  await start("old");
+  site.cut.add("old>a").add("a>old");
+  await start("new");
+  assert.equal(await consumers(), 2);
+  await site.until(async () => await consumers() === 1);
+});

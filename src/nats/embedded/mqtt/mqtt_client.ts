@@ -58,7 +58,6 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   /** The subject of the will, while the user may publish it. */
   #willSubject: string | undefined;
   #endsWithConnection = false;
-  #hasDisconnected = false;
   /** Set while CONNECT waits for the broker. */
   #stopWaiting: (() => void) | undefined;
 
@@ -68,7 +67,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   }
 
   told(event: Parameters<RequestOwner["told"]>[0]): void {
-    if (this.closed || this.#hasDisconnected) return;
+    if (this.closed || this.hasDisconnected) return;
     if (event.kind === "deliver") return this.#handlers?.deliveries.deliver(event);
     if (event.kind === "release") return this.#handlers?.deliveries.release(event.sequence, event.id);
     if (event.kind === "drain") return void this.#handlers?.deliveries.drain();
@@ -96,7 +95,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
 
   protected handle(packet: Packet): void {
     const handlers = this.#handlers;
-    if (this.#hasDisconnected) return;
+    if (this.hasDisconnected) return;
     if (packet.type === PacketType.connect && !this.connected) return this.#connect(packet);
     if (packet.type === PacketType.connect || handlers === undefined) {
       return this.disconnect({ reason: Reason.protocolError, text: "CONNECT was sent twice" });
@@ -223,7 +222,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       const text = "DISCONNECT sets a session expiry, but CONNECT had none";
       return this.disconnect({ reason: Reason.protocolError, text });
     }
-    this.#hasDisconnected = true;
+    this.hasDisconnected = true;
     const expiry = sessionExpiry === undefined ? undefined : sessionExpiryOf(sessionExpiry, this.#port.options);
     requests.close(reason !== Reason.success, expiry, () => this.close("Client Closed", true));
   }

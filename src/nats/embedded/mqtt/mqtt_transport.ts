@@ -29,7 +29,7 @@ export const NO_BROKER: Refusal = {
   text: 'no MQTT broker replies: the cluster needs a leader, routes between its nodes, and "mqtt" on each of them',
 };
 
-/** These conditions pass, so they get no CONNACK: MQTT.js connects again after a close, but never after a refusal. */
+/** These conditions pass, so they only close: MQTT.js gives up at a refusal, and mosquitto_sub at a DISCONNECT. */
 const PASSING: ReadonlySet<number> = new Set([Reason.busy, Reason.shuttingDown]);
 
 /** The reason codes for the close reasons that all clients share. Any other is a matter of authorization. */
@@ -57,6 +57,8 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
   /** `undefined` until a CONNECT has named one. */
   protected version: Version | undefined;
   protected isAccepted = false;
+  /** The client has sent DISCONNECT. A close without a reason then confirms that its will is cancelled. */
+  protected hasDisconnected = false;
   /** The largest packet that the client takes. */
   protected maxPacketSize = Infinity;
   /** While set, the connection is read only to notice its close. Input waits for the promise. */
@@ -247,7 +249,7 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
   /** Before MQTT 5 only a CONNACK can name a reason, and none for an invalid packet. */
   #tell(reason: number, text: string): void {
     const { version } = this;
-    if (version === undefined || (!this.isAccepted && PASSING.has(reason))) return;
+    if (version === undefined || (!this.hasDisconnected && PASSING.has(reason))) return;
     const isInvalid = reason === Reason.malformed || reason === Reason.protocolError || reason === Reason.invalidTopic;
     if (version < 5 && (this.isAccepted || isInvalid)) return;
     const encode = (text?: string) => {

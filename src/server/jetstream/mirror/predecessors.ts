@@ -76,34 +76,41 @@ export class Predecessors {
     void this.#run(() => this.#search === search).then(() => this.#search === search && this.stop());
   }
 
+  /** A host that has lost its power counts as connected until its pings time out, so the search repeats. */
   async #run(isCurrent: () => boolean): Promise<void> {
     const { clock, request, deleted } = this.#deps;
-    const before = await this.#findIdle();
-    this.#isDone = before?.length === 0;
-    if (!isCurrent() || before === undefined || this.#isDone) return;
-    await new Promise<void>((resolve) => this.#cancel = clock.wakeAt(clock.now() + IDLE_TIME, resolve));
-    for (const name of await this.#findIdle() ?? []) {
-      if (!isCurrent() || !before.includes(name)) continue;
-      const reply = await request(`${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`);
-      if (errorIn(reply) === undefined) deleted(name);
+    for (let idleBefore: string[] = [];;) {
+      const found = await this.#find();
+      this.#isDone = found?.length === 0;
+      if (found === undefined) return;
+      const idle = found.filter(({ push_bound: isBound }) => isBound !== true).map(({ name }) => String(name));
+      const abandoned = idle.filter((name) => idleBefore.includes(name));
+      for (const name of abandoned) {
+        if (!isCurrent()) return;
+        const reply = await request(`${apiSubject(this.#origin, "CONSUMER.DELETE")}.${name}`);
+        if (errorIn(reply) === undefined) deleted(name);
+      }
+      if (!isCurrent() || abandoned.length === found.length) return;
+      idleBefore = idle;
+      await new Promise<void>((resolve) => this.#cancel = clock.wakeAt(clock.now() + IDLE_TIME, resolve));
     }
   }
 
   /** Returns `undefined` if the origin does not list its consumers. */
-  async #findIdle(): Promise<string[] | undefined> {
-    const names: string[] = [];
+  async #find(): Promise<Reply[] | undefined> {
+    const found: Reply[] = [];
     for (let offset = 0; offset < CONSUMERS_MAX;) {
       const reply = await this.#deps.request(apiSubject(this.#origin, "CONSUMER.LIST"), { offset });
       if (errorIn(reply) !== undefined) return undefined;
       const consumers: readonly unknown[] = Array.isArray(reply.consumers) ? reply.consumers : [];
-      for (const info of consumers.map(objectIn)) if (this.#isIdle(info)) names.push(String(info.name));
+      for (const info of consumers.map(objectIn)) if (this.#isPredecessor(info)) found.push(info);
       if (consumers.length === 0 || (offset += consumers.length) >= countIn(reply.total)) break;
     }
-    return names;
+    return found;
   }
 
-  /** Whether the consumer was made for this stream name, domain and filters, and nothing reads from it. */
-  #isIdle({ name, config: given, push_bound: isBound }: Reply): boolean {
+  /** Whether the consumer was made for this stream name, domain and filters. */
+  #isPredecessor({ name, config: given }: Reply): boolean {
     const config = objectIn(given);
     const theirs = Object.entries(objectIn(config.metadata)).filter(([key]) =>
       /^_nats\.\w+\.(stream|domain)$/.test(key)
@@ -113,6 +120,6 @@ export class Predecessors {
     const filters = config.filter_subjects ?? (config.filter_subject ? [config.filter_subject] : []);
     // The name becomes a token of a subject.
     return isSameStream && JSON.stringify(filters) === JSON.stringify(originFilters(this.#origin)) &&
-      config.sourcing === true && isBound !== true && name !== this.#name && /^JS_[\w-]+$/.test(String(name));
+      config.sourcing === true && name !== this.#name && /^JS_[\w-]+$/.test(String(name));
   }
 }
