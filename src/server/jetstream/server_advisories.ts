@@ -9,7 +9,7 @@ import { clusterInfo } from "./api/stream_info.ts";
 export interface ServerAdvisoryDependencies extends AdvisoryDependencies {
   readonly journal: Pick<Journal, "nodeId" | "describe">;
   readonly clusterName: string;
-  readonly serverName?: string;
+  readonly natsName?: () => string;
   /** Announces the lost quorum for each stream and consumer. */
   readonly announceLoss: () => Steps;
 }
@@ -73,6 +73,6 @@ export class ServerAdvisories {
   }
 
   get #name(): string {
-    return this.#deps.journal.nodeId || (this.#deps.serverName ?? "");
+    return this.#deps.journal.nodeId || (this.#deps.natsName?.() ?? "");
   }
 }

@@ -13,7 +13,7 @@ function standalone() {
     clock: new VirtualClock(),
     nuid: { next: () => "id" },
     journal: { nodeId: "" },
-    serverName: "edge",
+    natsName: () => "edge",
     systemBus: () => ({ isHeard: () => true, publish }),
   };
   return { heard, advisories: new ServerAdvisories(deps as unknown as ServerAdvisoryDependencies) };

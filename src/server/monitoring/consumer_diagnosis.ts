@@ -11,7 +11,7 @@ import {
   keepsFailing,
 } from "../../streaming/inspection.ts";
 import type { Monitored } from "./pages.ts";
-import { byHand, counted, placeOf } from "./wording.ts";
+import { byHand, counted, limitsText, placeOf } from "./wording.ts";
 import { adminCommand, natsCommand } from "../../protocol/monitoring/remedies.ts";
 
 /** A finding without its subject. */
@@ -40,7 +40,7 @@ export function diagnoseSubscription(server: Monitored, subscription: Subscripti
   const causes = consumer === undefined
     ? [stanCause(server, subscription, condition)]
     : consumerCauses(server, consumer, condition);
-  return [...causes, missed(condition)].filter((cause) => cause !== undefined)
+  return [...causes, missed(subscription, condition)].filter((cause) => cause !== undefined)
     .map((cause) => ({ ...cause, about: `${nameOf(subscription)} of ${placeOf(subscription.channel)}` }));
 }
 
@@ -189,13 +189,15 @@ function exhausted({ dispatch: { undeliverable }, config, sub }: Consumer): Caus
   };
 }
 
-function missed({ missed }: Condition): Cause | undefined {
+function missed({ consumer }: Subscription, { missed }: Condition): Cause | undefined {
   if (missed === 0) return undefined;
   return {
     code: "missed",
     level: "notice",
-    cause: `Limits or a purge removed ${counted(missed, "message", "messages")} before delivery.`,
-    remedy: "Raise the limits, or consume faster.",
+    cause: `Limits${consumer ? "" : " or a purge"} removed ${
+      counted(missed, "message", "messages")
+    } that it had not processed.`,
+    remedy: `Raise the limits${limitsText(consumer?.sub.channel.stream)}, or consume faster.`,
   };
 }
 

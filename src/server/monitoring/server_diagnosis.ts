@@ -40,7 +40,7 @@ export function reportedProblems(server: Monitored): Finding[] {
 
 function sentence(text: string): string {
   // A text can begin with the name of a file.
-  return (/^[a-z]+ /.test(text) ? capitalized(text) : text).replace(/\.?$/, ".");
+  return (/^[a-z]+ /.test(text) ? capitalized(text) : text).replace(/(?<![.?])$/, ".");
 }
 
 const UPGRADE_PENDING: Finding = {
@@ -95,7 +95,7 @@ function diagnoseNode(cluster: Cluster, member: Member, isAbsent: (member: Membe
   return {
     ...{ code: "node_behind", level: voter ? "warning" : "notice", about },
     cause: voter ? `It ${lacks}.` : "It is a learner, and votes once it has caught up.",
-    remedy: "Wait if its lag shrinks. Otherwise check its disk, its network and its log.",
+    remedy: "Wait if its lag shrinks. Otherwise check that it runs, and its disk, network and log.",
   };
 }
 

@@ -24,6 +24,10 @@ const cluster = {
   members: [{ id: "a", voter: true }, { id: "b", voter: true }, { id: "c", voter: false }],
 } as unknown as NonNullable<Monitored["cluster"]>;
 
+function missAck({ machine }: MachineDriver, channel: string): void {
+  for (const { redeliveries } of machine.state.channels.get(channel)!.subscriptions.values()) redeliveries.set(1, 1);
+}
+
 function memory() {
   return { rates: new Rates(), times: new MessageTimes(new VirtualClock()) };
 }
@@ -73,6 +77,7 @@ Deno.test("stalled subscriptions come first, and each list sorts by the requeste
   driver.ack(driver.sub({ ...all, channel: "a" }), 1, 2);
   driver.sub({ ...all, channel: "C" });
   driver.sub({ ...all, channel: "b", inFlight: 1 });
+  missAck(driver, "b");
   const monitored = server({ streaming: driver.machine.state });
   const order = async (query: string) => {
     const { rows } = await ask(monitored, query);
@@ -150,6 +155,7 @@ Deno.test("the headline warns of stalled subscriptions and start-up problems, wh
   driver.connect();
   driver.publish(3);
   driver.sub({ position: StartPosition.first, inFlight: 1 });
+  missAck(driver, "foo");
   const problems = new StartupProblems();
   problems.report("config", [{ level: "warning", text: "withdrawn" }]);
   problems.report("config", [{ level: "warning", text: "second" }]);

@@ -5,10 +5,10 @@ import { MILLISECOND, SECOND } from "../../protocol/jetstream/mod.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import { adminCommand, natsCommand } from "../../protocol/monitoring/remedies.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { Channel, Stream } from "../../streaming/mod.ts";
+import { type Channel, type Stream, unclaimedOf } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
 import type { JetStreamState } from "./status_streams.ts";
-import { byHand, counted, NEAR, placeOf } from "./wording.ts";
+import { byHand, counted, limitsText, NEAR, placeOf } from "./wording.ts";
 
 type Cause = Omit<Finding, "about">;
 type Source = ReturnType<JetStreamState["sources"]>[number];
@@ -43,7 +43,7 @@ export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channe
       [sourceCause(stream, source, leader === "here") ?? [], sourceDoubts(stream, source)].flat()
     ),
     ...limitCauses(stream, jetstream.contents(channel)),
-    ...leader === "here" ? exhaustedCause(channel, stream) : [],
+    ...leader === "here" ? [...exhaustedCause(channel, stream), ...unclaimedCause(channel)] : [],
   ];
   return causes.map((cause) => ({ ...cause, about: placeOf(channel) }));
 }
@@ -166,5 +166,15 @@ function exhaustedCause({ consumers }: Channel, { exhausted, contents, config }:
     level: "warning",
     cause: `It keeps messages that reached max_deliver without an ack, such as message ${example}.`,
     remedy: byHand(config.name, example),
+  }];
+}
+
+function unclaimedCause(channel: Channel): Cause[] {
+  const count = unclaimedOf(channel);
+  return count === 0 ? [] : [{
+    code: "missed",
+    level: "notice",
+    cause: `Limits removed ${counted(count, "message", "messages")} for which it had no consumer.`,
+    remedy: `Create a consumer for each of its subjects, or raise the limits${limitsText(channel.stream)}.`,
   }];
 }

@@ -1,6 +1,6 @@
 /** Phrases that the findings share. */
 import { channelLabel, streamLabel } from "../../protocol/channel_labels.ts";
-import type { Channel } from "../../streaming/mod.ts";
+import type { Channel, Stream } from "../../streaming/mod.ts";
 import { natsCommand } from "../../protocol/monitoring/remedies.ts";
 
 export { NEAR } from "../../protocol/monitoring/diagnosis.ts";
@@ -22,4 +22,12 @@ export function capitalized(text: string): string {
 export function byHand(stream: string, sequence: number): string {
   const [get, remove] = ["stream get", "stream rmm"].map((command) => natsCommand(command, [stream, sequence]));
   return `Handle each by hand: ${get}, then ${remove}.`;
+}
+
+/** Names the limits that a stream has, in parentheses. */
+export function limitsText(stream: Stream | undefined): string {
+  const keys = (["max_msgs", "max_bytes", "max_age", "max_msgs_per_subject"] as const).filter((key) =>
+    (stream?.config[key] ?? 0) > 0
+  );
+  return keys.length === 0 ? "" : ` (${keys.join(", ")})`;
 }

@@ -147,7 +147,7 @@ export function skipMissing(context: Context, consumer: Consumer, sequence: Sequ
 
 function countGap(consumer: Consumer): void {
   const { group, sub } = consumer;
-  const gap = sub.channel.first - 1 - group.lastSent;
+  const gap = sub.channel.first - 1 - cursorOf(consumer);
   if (gap > 0 && needsEverySequence(consumer)) group.missed += gap;
 }
 

@@ -12,6 +12,7 @@ import type { Consumer } from "./state.ts";
 import type { IndexWatcher, Subject, SubjectIndex } from "../contents/mod.ts";
 import { countMissed, countMissedOf, misses } from "./late_acks.ts";
 import { FilterBatch } from "./filter_batch.ts";
+import { cursorOf } from "./consumer_position.ts";
 
 /** Up to this number of consumers, comparing every filter is cheaper than a lookup in the tree. */
 const SCAN_MAX = 8;
@@ -187,9 +188,9 @@ export class ConsumerIndex implements IndexWatcher {
   clearing(size: number): void {
     if (this.evicting === undefined) return;
     let claimed = 0;
-    for (const { consumer, consumer: { sub, group }, selection } of this.#entries.values()) {
+    for (const { consumer, consumer: { sub }, selection } of this.#entries.values()) {
       if (this.evicting === "workqueue") claimed += selection.countAfter(0);
-      sub.evicted += selection.countAfter(group.lastSent) +
+      sub.evicted += selection.countAfter(cursorOf(consumer)) +
         countMissed(consumer, (each) => sub.channel.stream.contents.has(each));
     }
     if (this.evicting === "workqueue") this.unclaimed += Math.max(0, size - claimed);

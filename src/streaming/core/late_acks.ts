@@ -3,6 +3,7 @@ import type { Sequence } from "../../protocol/units.ts";
 import type { Subscription } from "./subscription_state.ts";
 import type { Consumer } from "./state.ts";
 import { countAbove } from "./filter_batch.ts";
+import { cursorOf } from "./consumer_position.ts";
 
 /** Whether the message was redelivered, or waits for that. */
 export function isAckLate({ group, redeliveries, consumer }: Subscription, sequence: Sequence): boolean {
@@ -12,13 +13,15 @@ export function isAckLate({ group, redeliveries, consumer }: Subscription, seque
 }
 
 /**
- * Whether the removal of a message of its subjects is a loss for the consumer. With limits retention, a worker may still
- * be processing a message that is within its first ack wait.
+ * Whether the removal of a message of its subjects is a loss for the consumer. A stream of latest values often replaces
+ * one that a healthy worker is still processing.
  */
-export function misses({ sub, group, dispatch }: Consumer, sequence: Sequence): boolean {
-  if (sequence > group.lastSent || dispatch.undeliverable.has(sequence)) return true;
+export function misses(consumer: Consumer, sequence: Sequence): boolean {
+  const { sub, dispatch } = consumer;
+  if (sequence > cursorOf(consumer) || dispatch.undeliverable.has(sequence)) return true;
   if (!sub.pending.has(sequence)) return false;
-  return sub.channel.stream.config.retention !== "limits" || isAckLate(sub, sequence) ||
+  const { retention, max_msgs_per_subject: history } = sub.channel.stream.config;
+  return retention !== "limits" || history <= 0 || isAckLate(sub, sequence) ||
     dispatch.keys?.unsent.has(sequence) === true;
 }
 
@@ -32,5 +35,5 @@ export function countMissed(consumer: Consumer, isRemoved: (sequence: Sequence) 
 export function countMissedOf(consumer: Consumer, ascending: readonly Sequence[]): number {
   if (ascending.length <= consumer.sub.pending.size) return ascending.filter((each) => misses(consumer, each)).length;
   const isRemoved = (sequence: Sequence) => ascending.at(-countAbove(ascending, sequence) - 1) === sequence;
-  return countAbove(ascending, consumer.group.lastSent) + countMissed(consumer, isRemoved);
+  return countAbove(ascending, cursorOf(consumer)) + countMissed(consumer, isRemoved);
 }

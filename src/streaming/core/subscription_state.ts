@@ -116,7 +116,11 @@ export function initialLeaderState(): LeaderState {
 export function resetLeaderState(state: LeaderState): void {
   state.initialised = state.onHold = state.suspect = false;
   state.toResend = undefined;
-  state.freshAcks = state.uncertainUpTo = state.disorder = 0;
+  state.freshAcks =
+    state.evicted =
+    state.uncertainUpTo =
+    state.disorder =
+      0;
   state.retryAt = state.latestDeadline = -Infinity;
   state.retryAfter = FIRST_RETRY;
   state.wakeAt = Infinity;

@@ -6,6 +6,7 @@ import {
   type Channel,
   consumerIndexOf,
   countUndelivered,
+  cursorOf,
   firstUndelivered,
   needsEverySequence,
   type Subscription,
@@ -79,7 +80,8 @@ export function missedBy(
   first: Sequence,
 ): number {
   const consumer = members[0]?.group?.consumer;
-  const gap = consumer === undefined || needsEverySequence(consumer) ? Math.max(0, first - position.lastSent - 1) : 0;
+  const cursor = consumer === undefined ? position.lastSent : cursorOf(consumer);
+  const gap = consumer === undefined || needsEverySequence(consumer) ? Math.max(0, first - cursor - 1) : 0;
   // The gap also shows the losses from before this server led.
   return Math.max(position.missed + gap, consumer?.sub.evicted ?? 0);
 }

@@ -166,7 +166,7 @@ virtualTest("limits remove messages before their delivery", started({ max_msgs: 
   const consumer = await TestConsumer.create(servers, "S", "w");
   await publishTo(servers, "s.a", "s.a", "s.a");
   await consumer.ack((await consumer.fetch())[0]);
-  await assertFindings(servers, /^notice missed .* removed 2 messages before delivery/);
+  await assertFindings(servers, /^notice missed .* removed 2 messages that it had not/);
 });
 
 async function missedOf(servers: Examinable): Promise<Record<string, number>> {
@@ -190,7 +190,7 @@ for (const retention of ["limits", "interest", "workqueue"]) {
         for (const each of idle) await TestConsumer.create(servers, "T", each, { filter_subject: "t.a" });
         const worker = await TestConsumer.create(servers, "T", "w", { filter_subject: "t.a" });
         if (subject === "t.*") await publish("t.b");
-        for (const verdict of ["+ACK", "+ACK", "-NAK"]) {
+        for (const verdict of ["+ACK", "+ACK", "max_msgs_per_subject" in limit ? "-NAK" : "+WPI"]) {
           await publish("t.a");
           await worker.ack((await worker.fetch(1))[0], verdict);
         }
@@ -198,7 +198,8 @@ for (const retention of ["limits", "interest", "workqueue"]) {
         for (let i = 0; i < 4; i++) await publish("t.a");
         await clock.advance(15_000);
         const removed = 7 - (await worker.fetch()).length;
-        assert.deepEqual(await missedOf(servers), {
+        const { T: _unclaimed, ...missed } = await missedOf(servers);
+        assert.deepEqual(missed, {
           ...Object.fromEntries(idle.map((each) => [each, removed])),
           w: removed - 2,
         });
@@ -217,10 +218,16 @@ for (const [count, restarts] of [[5, true], [5_000, false]] as const) {
     await servers.clock.advance(20_000);
     if (restarts) await servers.restart();
     await servers.clock.advance(20_000);
-    assert.deepEqual(await missedOf(servers), { w: count });
+    assert.deepEqual(await missedOf(servers), { S: 2, w: count });
     assert.match(JSON.stringify(await servers.doctor()), /2 messages were removed .* before delivery to any consumer/);
   });
 }
+
+virtualTest("a consumer misses nothing before its start", started({ max_msgs: 1 }), async (servers) => {
+  await TestConsumer.create(servers, "S", "w", { deliver_policy: "by_start_sequence", opt_start_seq: 4 });
+  await publishTo(servers, ...Array(5).fill("s.a"));
+  assert.deepEqual(await missedOf(servers), { w: 1 });
+});
 
 virtualTest("a purge, a deletion and a bucket's newer value are no losses", started(), async (servers) => {
   await servers.client.createStream({ name: "KV_b", subjects: ["$KV.b.>"], max_msgs_per_subject: 1 });

@@ -91,7 +91,7 @@ scenario("pages and advisories name what they name on nats-server", async (fixtu
   const tls = `tls { cert_file: "${certificatePath("expired.pem")}", key_file: "${certificatePath("odd.key")}" }`;
   const { server } = await serverInProcess(
     fixture,
-    `server_name: one, authorization { user: ops, password: p }, websocket { listen: "127.0.0.1:-1", ${tls} }`,
+    `authorization { user: ops, password: p }, websocket { listen: "127.0.0.1:-1", ${tls} }`,
   );
   const page = async (path: string, query = "") =>
     JSON.parse((await server.page(path, new URLSearchParams(query)))!.body);
@@ -107,5 +107,8 @@ scenario("pages and advisories name what they name on nats-server", async (fixtu
   assert.match((await Array.fromAsync(created))[0]!.string(), /"user":"ops"/);
   const seen = await user.spy();
   await user.api("STREAM.INFO.S");
-  assert.match(await eventually(() => seen.find((each) => each.includes("api_audit")), "the audit"), /"server":"one"/);
+  assert.match(
+    await eventually(() => seen.find((each) => each.includes("api_audit")), "the audit"),
+    /"server":"N\w{55}"/,
+  );
 });
