@@ -2,7 +2,7 @@
  * The member record: this node's identity in its cluster, as a small readable file that is replaced atomically. It is
  * created before any other file, so that an interrupted join or first start can resume.
  */
-import { FileFailed, type Files } from "../../ports/files.ts";
+import { FileFailed, type Files, isShortage } from "../../ports/files.ts";
 import { replaceFile } from "../../ports/whole_file.ts";
 import { crc32c } from "../wire/mod.ts";
 
@@ -104,6 +104,24 @@ export function writeMember(files: Files, path: string, record: MemberRecord): v
   const bytes = new TextEncoder().encode(body);
   const all = new TextEncoder().encode(`${body}# crc32c ${crc32c(bytes).toString(16)}\n`);
   replaceFile(files, path, (file) => file.writeAt(all, 0));
+  holdSpace(files, path, 2 * all.length);
+}
+
+/**
+ * Leaves a temporary file whose space the next replacement reuses. Committed messages can use up the reserve, and a node
+ * must write this record before it may drop them for a snapshot.
+ */
+function holdSpace(files: Files, path: string, size: number): void {
+  try {
+    const file = files.open(`${path}.new`, { mode: "empty" });
+    try {
+      file.writeAt(new Uint8Array(size).fill(0x20), 0);
+    } finally {
+      file.close();
+    }
+  } catch (error) {
+    if (!isShortage(error)) throw error;
+  }
 }
 
 function renamed(fields: object, names: ReadonlyMap<string, string>): object {
