@@ -1,8 +1,9 @@
 /** The retained messages of an account: at most one record per subject, found through the stream's index. */
 import { isHiddenFrom, type MqttMessage, natsPatternsOf } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
-import { encodeRecord, Kind } from "./records.ts";
+import { decodeRecord, encodeRecord, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
+import { matches } from "../../protocol/subjects/subjects.ts";
 
 const PREFIX = `${Kind.retained}.`;
 /** The limit on the number of retained messages bounds the memory of subjects up to this length. */
@@ -17,12 +18,14 @@ export class Retained {
   readonly #log: SessionLog;
   /** The records that are not committed yet, by subject. */
   readonly #appended = new Map<string, Sequence>();
+  /** Their data. A SUBSCRIBE reads it here, because a wait for the commit would stall all other requests. */
+  readonly #uncommitted = new Map<Sequence, { readonly name: string; readonly data: Uint8Array }>();
 
   constructor(log: SessionLog) {
     this.#log = log;
   }
 
-  /** Whether {@link matching} would miss a change. */
+  /** Whether the stream's index lacks a change. */
   get hasUncommitted(): boolean {
     return this.#appended.size > 0;
   }
@@ -52,19 +55,31 @@ export class Retained {
     else if (payload.length === 0) return;
     // A full disk must not prevent a deletion. Otherwise it is appended, to be durable before the receipt that follows.
     if (payload.length === 0 && !log.isWritable) return log.commitRemovals();
-    const sequence = log.append(PREFIX + subject, encodeRecord({}, message));
+    const [name, data] = [PREFIX + subject, encodeRecord({}, message)];
+    const sequence = log.append(name, data);
     this.#count(subject, 1);
     if (payload.length === 0) {
       this.#appended.delete(subject);
       return this.#discard(sequence, subject);
     }
     this.#appended.set(subject, sequence);
-    log.after(() => this.#appended.get(subject) === sequence && this.#appended.delete(subject));
+    this.#uncommitted.set(sequence, { name, data });
+    log.after(() => {
+      this.#uncommitted.delete(sequence);
+      if (this.#appended.get(subject) === sequence) this.#appended.delete(subject);
+    });
   }
 
   /** Returns the message of a record from {@link matching}, unless it is replaced or expired. Rejects with StoreFailed. */
   async read(sequence: Sequence): Promise<MqttMessage | undefined> {
     const log = this.#log;
+    const pending = this.#uncommitted.get(sequence);
+    if (pending !== undefined) {
+      const { message } = decodeRecord(sequence, pending.name, pending.data);
+      return this.sequenceOf(pending.name.slice(PREFIX.length)) === sequence && message?.lifetime !== 0
+        ? message
+        : undefined;
+    }
     const name = log.isRemoving(sequence) ? undefined : log.index.subjectAt(sequence)?.name;
     if (name === undefined) return undefined;
     const message = (await log.read(sequence))?.message;
@@ -83,11 +98,16 @@ export class Retained {
     this.longSubjectBytes += by * longSubjectMemoryOf(subject);
   }
 
-  /** Returns the committed records that match a filter's pattern, oldest first. */
+  /** Returns the records that match a filter's pattern, oldest first. */
   matching(pattern: string): Sequence[] {
     if (this.count === 0) return [];
     const sequences: Sequence[] = [];
-    for (const { name, last } of this.#log.index.subjectsOf(natsPatternsOf(pattern).map((each) => PREFIX + each))) {
+    const patterns = natsPatternsOf(pattern);
+    for (const [subject, sequence] of this.#appended) {
+      const isMatch = patterns.some((each) => matches(each, subject)) && !isHiddenFrom(pattern, subject);
+      if (isMatch && !this.#log.index.has(sequence)) sequences.push(sequence);
+    }
+    for (const { name, last } of this.#log.index.subjectsOf(patterns.map((each) => PREFIX + each))) {
       if (!this.#log.isRemoving(last) && !isHiddenFrom(pattern, name.slice(PREFIX.length))) sequences.push(last);
     }
     return sequences.sort((a, b) => a - b);

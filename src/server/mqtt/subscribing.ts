@@ -95,7 +95,6 @@ async function add(
   const isNew = present === undefined || isRepeated || present.request === UNFINISHED;
   const wantsRetained = group === "" && (retainHandling === 0 || (retainHandling === 1 && isNew));
   if (!wantsRetained) return () => storeSubscription(parts, { ...subscription, owed: present?.owed });
-  if (retained.hasUncommitted) await log.settled();
   // The first copy of the request has queued some, but those with QoS 0 may have been lost with its reply.
   const first = isRepeated ? present.owed ?? { unqueued: log.next, end: log.next } : { unqueued: 0, end: log.next };
   const finish = retained.count === 0

@@ -39,3 +39,19 @@ for (const stall of [1_000, 12_000]) {
     },
   );
 }
+
+siteTest("devices that publish a retained state and subscribe share their commits", { nodes: 3 }, async (site) => {
+  const devices = await Promise.all(Array.from({ length: 40 }, (_, i) => site.leader!.connect(`device-${i}`)));
+  site.net.delay = () => 100;
+  const start = site.clock.now();
+  await Promise.all(devices.map(async (device, i) => {
+    await site.sleep(i);
+    for (const payload of ["off", "on"]) device.send({ cmd: "publish", topic: `state/${i}`, payload, retain: true });
+    await device.subscribe(`state/${i}`);
+  }));
+  assert(site.clock.now() - start < 2_000, `${site.clock.now() - start} ms`);
+  await site.sleep(1_000);
+  for (const [i, device] of devices.entries()) {
+    assert.match((await device.drain()).join(), new RegExp(`^state/${i} on[^,]*$`));
+  }
+});
