@@ -308,6 +308,7 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingLeaderChangesOften: ['nss_raft_elections_total{node_id="a"} 0+1x60'],
   StreamingNodeBehind: ['nss_raft_member_lag{node_id="a",member="b"} 20000'],
   StreamingClusterAlarm: ['nss_raft_alarms{node_id="a"} 1', 'nss_raft_alarms{node_id="b"} 1'],
+  StreamingServerAlarm: ['nss_problem{code="alarm",about="server"} 1'],
   StreamingDurableBehind: ['nss_durable_lag_seconds{channel="foo",durable_name="d"} 700'],
   StreamingDurableMissedMessages: [
     'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="a"} 0x9 5x50',

@@ -49,6 +49,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The cluster has alarms: see /streaming/clusterz on any node"
+      - alert: StreamingServerAlarm
+        expr: max by (job) (nss_problem{code="alarm",about="server"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A standalone server has an alarm: doctor has the cause and the remedy"
       - alert: StreamingDurableBehind
         expr: max by (job, channel, client_id, durable_name, queue_name) (nss_durable_lag_seconds) > 600
         for: 10m

@@ -113,7 +113,7 @@ function noReply({ admin }: Invocation): Finding {
     cause: "NATS is reachable, but no leader replies. A cluster needs a majority of its nodes.",
     remedy:
       "Start the stopped nodes; the log of a running one names them. If all are running, check -cid, and log in " +
-      "to the streaming or the system account.",
+      "to the streaming account. The system account serves only if a second account has JetStream.",
   };
 }
 

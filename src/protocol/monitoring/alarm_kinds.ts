@@ -109,6 +109,11 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
     remedy: "Start one more node, or remove one from the cluster.",
   },
   {
+    pattern: / cannot become a dead letter /,
+    code: "alarm",
+    remedy: "Create the stream or channel for the dead letters, or make room in it. The server keeps trying.",
+  },
+  {
     pattern: / removed from .* before delivery to /,
     code: "alarm",
     remedy: "Raise the limits, or consume faster. This warning ends after an hour.",

@@ -87,6 +87,8 @@ function deliveryCause(server: Monitored, consumer: Consumer, condition: Conditi
           `${oldestText(consumer, condition)}${undeliveredText(condition)}`,
         remedy: config.sourcing === true
           ? 'Run "doctor" on the server of the mirror or source that it serves. Do not acknowledge these messages.'
+          : level === "notice"
+          ? "Wait for the worker, or raise max_ack_pending."
           : "Make the worker acknowledge or terminate that message, or raise max_ack_pending.",
       };
     case "unasked":

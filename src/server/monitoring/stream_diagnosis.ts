@@ -144,7 +144,8 @@ function limitCauses({ config }: Stream, { count, bytes }: ReturnType<JetStreamS
     level: "warning",
     cause: `It holds ${usage}. At ${key}, ${effect}.`,
     remedy: `Consume or purge messages, or raise ${key} with ` +
-      `${natsCommand("stream edit", [config.name], [`--${key.replace("_", "-")}`, 2 * limit])}.`,
+      `${natsCommand("stream edit", [config.name], [`--${key.replace("_", "-")}`, 2 * limit])}. ` +
+      "Change a declared stream in its file.",
   });
   return [
     ...maxMessages > 0 && count >= NEAR * maxMessages

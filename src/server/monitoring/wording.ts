@@ -21,7 +21,7 @@ export function capitalized(text: string): string {
 /** The remedy for messages that no consumer will get again. */
 export function byHand(stream: string, sequence: number): string {
   const [get, remove] = ["stream get", "stream rmm"].map((command) => natsCommand(command, [stream, sequence]));
-  return `Handle each by hand: ${get}, then ${remove}.`;
+  return `Handle each by hand: ${get}, then ${remove}, which removes it for all consumers.`;
 }
 
 /** Names the limits that a stream has, in parentheses. */

@@ -80,6 +80,10 @@ export function missedBy(
   first: Sequence,
 ): number {
   const consumer = members[0]?.group?.consumer;
+  // An ephemeral consumer without acks, such as an ordered one, only watches.
+  if (consumer?.config.ack_policy === "none" && !consumer.config.durable_name && consumer.config.sourcing !== true) {
+    return 0;
+  }
   const cursor = consumer === undefined ? position.lastSent : cursorOf(consumer);
   const gap = consumer === undefined || needsEverySequence(consumer) ? Math.max(0, first - cursor - 1) : 0;
   // The gap also shows the losses from before this server led.

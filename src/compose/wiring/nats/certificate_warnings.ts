@@ -65,7 +65,7 @@ function clientFilesOf({ tls: { clientCert, clientCa } }: StreamingOptions): Cer
   ];
 }
 
-/** A CA needs no warning if its file has a valid renewal with the same subject. */
+/** A CA needs no warning if its file has a valid renewal with the same subject and key. */
 function watch(files: readonly CertificateFile[], system: System): () => string[] {
   const read = files.filter(({ path }) => path !== "").map((file) => ({
     file,
@@ -76,7 +76,8 @@ function watch(files: readonly CertificateFile[], system: System): () => string[
     const lines = read.flatMap(({ file: { path, purpose, consequence }, certificates }) =>
       certificates.flatMap((each) => {
         const fault = validityFault(each, now);
-        const isRenewal = (other: CertificateFacts) => other.subject === each.subject && !validityFault(other, now);
+        const isRenewal = (other: CertificateFacts) =>
+          other.subject === each.subject && other.keyDigest === each.keyDigest && !validityFault(other, now);
         if (fault === undefined || (purpose === "certificate authority" && certificates.some(isRenewal))) return [];
         return [`${each.subject} in "${path}" ${fault} ${consequence}`];
       })

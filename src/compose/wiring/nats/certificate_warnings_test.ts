@@ -56,3 +56,14 @@ Deno.test("the client certificate and the CA for an external NATS server are che
     `CN=odd in "${path}" has expired on 2021-01-01: NATS servers with a certificate of it are not trusted`,
   ]);
 });
+
+Deno.test("only a CA with the same key is a renewal", () => {
+  const streaming = { tls: { clientCert: "", clientCa: path } } as unknown as StreamingOptions;
+  const system = at("2020-12-20");
+  const old = system.network.certificates(Deno.readTextFileSync(path))[0]!;
+  const warnings = (keyDigest: string) => {
+    const certificates = () => [old, { ...old, keyDigest, validUntil: 2n * old.validUntil }];
+    return ownCertificateWarnings(streaming, { ...system, network: { ...system.network, certificates } }).length;
+  };
+  assert.deepEqual([warnings(old.keyDigest), warnings("other")], [0, 1]);
+});

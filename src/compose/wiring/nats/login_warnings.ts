@@ -28,7 +28,15 @@ export function loginWarnings(nats: NatsOptions): string[] {
     ...routes,
   ].filter((each) => reachOf(each.host) > 0 && !wider.includes(each)).map(({ name }) => name);
   const others = open.filter(({ endpoint }) => !endpoint.startsWith("MQTT")).map(({ name }) => name);
+  const bypassesMqtt = reachOf(nats.host) > 0 && nats.mqtt?.accessFile === undefined &&
+    open.some(({ endpoint, logins }) => endpoint === "STANDARD" && logins.noAuthUser === undefined) &&
+    entries.some((entry) => entry.endpoint === "MQTT" && !open.includes(entry));
   return [
+    ...bypassesMqtt
+      ? [
+        'The MQTT port needs a login, but the client port reaches the same topics without: set "host", or configure users',
+      ]
+      : [],
     ...hasOperator ? [] : namesWithoutSecret(nats, entries),
     ...wider.map(({ name, host }) =>
       `No credentials are needed for ${name}, which listens on ${host} while the client port listens on ` +

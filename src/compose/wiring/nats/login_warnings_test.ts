@@ -18,6 +18,7 @@ const PUMP = "authorization { users: [{ user: pump }] }\n";
 
 const CASES: readonly (readonly [text: string, ...warnings: RegExp[]])[] = [
   ["mqtt { port: 1883 }"],
+  ["mqtt { port: 1883, authorization { token: t } }", /^The MQTT port needs a login, but the client port /],
   [`${LOCAL}mqtt { listen: "localhost:1883" }`],
   [`${LOCAL}mqtt { port: 1883 }`, /^No credentials are needed for the MQTT port, which listens on 0.0.0.0 /],
   ["host: 10.0.0.1\nleafnodes { port: 7422 }", /for the leaf node port/],
