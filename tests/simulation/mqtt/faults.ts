@@ -19,7 +19,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "power loss everywhere": (sim, _, duration) => crash(sim, sim.nodes, true, duration),
   async "shutdown"(sim, node, duration) {
     sim.resets++;
-    await Promise.race([node.server?.stop(), sim.sleep(10_000)]);
+    await Promise.race([node.shutDown(), sim.sleep(10_000)]);
     await crash(sim, [node], false, duration);
   },
   async "partition"(sim, node, duration) {

@@ -204,7 +204,7 @@ export class SiteNode {
       openFiles: () => ({ open: 0, max: 0 }),
       monitor: () => Promise.resolve(undefined),
       // A node that was removed shuts down as it does after a signal.
-      onFatal: (reason, code) => code === 0 ? void this.#shutDown()?.then(() => fail(reason)) : fail(reason),
+      onFatal: (reason, code) => code === 0 ? void this.shutDown()?.then(() => fail(reason)) : fail(reason),
     }).then((server) => this.clock === clock && (this.server = server), (error) => fail(String(error)));
   }
 
@@ -229,12 +229,12 @@ export class SiteNode {
   }
 
   /** The last flush may find the disk full. The program then exits with that error. */
-  #shutDown(): Promise<void> | undefined {
+  shutDown(): Promise<void> | undefined {
     return this.server?.stop().catch((error) => assert.equal(error.code, "full", error));
   }
 
   async stop(): Promise<void> {
-    await this.#shutDown();
+    await this.shutDown();
     this.kill();
   }
 
