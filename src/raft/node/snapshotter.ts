@@ -57,7 +57,7 @@ export class Snapshotter {
   #isUsable = false;
   #replacing: Promise<void> = Promise.resolve();
   #isVerifying = false;
-  /** Whether a fetched snapshot waits for the restore of this node's own one to end. */
+  /** Whether a fetched snapshot waits for the work on this node's own state to end. */
   #isSuperseded = false;
   /** The time at which a failed snapshot is retried, however little has been applied since. */
   #retryAt: Millis = Infinity;
@@ -123,14 +123,9 @@ export class Snapshotter {
     if (snapshot === undefined) return true;
     node.update((raft) => raft.setElectable(false));
     this.wantedIndex = snapshot.mark.index;
-    const restore = () => {
-      // A restore that lacks space fails before any fetch that could be interrupted.
-      if (this.#isSuperseded) throw new Abandoned();
-      return replica.restore(snapshot.state, this.ownSource);
-    };
-    if (!await this.#untilDone(restore)) return false;
+    if (!await this.#untilSuperseded(() => replica.restore(snapshot.state, this.ownSource))) return false;
     this.#recordDigest(snapshot.mark);
-    return !directory.member.isStoreUnverified || await this.#untilDone(() => this.#markVerified());
+    return !directory.member.isStoreUnverified || await this.#untilSuperseded(() => this.#markVerified());
   }
 
   /** The state now equals a snapshot or the empty state, so entries may be applied to it. */
@@ -161,8 +156,9 @@ export class Snapshotter {
       const { applier, replica, directory } = this.#deps;
       if (!this.#isUsable || !directory.member.isStoreUnverified) return;
       await applier.hold();
-      await this.#untilDone(() => replica.endDoubt());
-      await this.#untilDone(() => this.#markVerified());
+      if (await this.#untilSuperseded(() => replica.endDoubt())) {
+        await this.#untilSuperseded(() => this.#markVerified());
+      }
       applier.release();
     });
     this.#isVerifying = false;
@@ -266,8 +262,8 @@ export class Snapshotter {
       const snapshot = await transfer.fetch(mark, from, this.#pause);
       if (snapshot === undefined || this.#deps.stopped()) return this.#giveUp();
       // The messages that this node's own snapshot lacks are no longer needed.
-      this.#isSuperseded = !this.#isUsable;
-      if (this.#isSuperseded) backfill.interrupt();
+      if (!this.#isUsable) backfill.interrupt();
+      this.#isSuperseded = true;
       await this.#exclusively(() => this.#replaceBy(snapshot));
     } catch (error) {
       if (!this.#deps.stopped()) this.#deps.failed(error);
@@ -389,6 +385,14 @@ export class Snapshotter {
         await sleep(this.#deps.clock, RETRY_INTERVAL);
       }
     }
+  }
+
+  /** Work on this node's own state yields to a fetched snapshot, which may free the space that the work lacks. */
+  #untilSuperseded(run: () => unknown): Promise<boolean> {
+    return this.#untilDone(() => {
+      if (this.#isSuperseded) throw new Abandoned();
+      return run();
+    });
   }
 
   /** Retries `write` while space or file descriptors are lacking. Returns false if this server stops. */
