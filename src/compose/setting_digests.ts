@@ -18,6 +18,7 @@ function natsSettings(nats: NatsOptions): Record<string, unknown> {
   const mqtt = nats.mqtt?.port || nats.mqtt?.tlsListen ? nats.mqtt : undefined;
   return {
     "logins and permissions": { ...loginOf(nats), users, nkeys, authCallout },
+    "users without a login": new Set([nats, webSocket, mqtt].flatMap((port) => port?.noAuthUser || [])),
     "WebSocket logins": webSocket.port === 0 ? undefined : loginOf(webSocket),
     "leaf node logins": leafNodes.port === 0
       ? undefined

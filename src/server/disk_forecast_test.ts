@@ -9,15 +9,17 @@ function predicted(minutes: number, freeAt: (minute: number) => number): number 
 }
 
 Deno.test("steady growth is predicted after 15 minutes, also after a quiet time or a purge", () => {
-  assert.equal(predicted(14, (at) => 1_000 - at), Infinity);
-  assert.equal(predicted(15, (at) => 1_000 - at), 985);
-  assert.equal(predicted(115, (at) => 1_000 - Math.max(0, at - 100)), 985);
-  assert.equal(predicted(45, (at) => (at < 30 ? 100 : 400) - at), 355);
+  assert.equal(predicted(14, (at) => 1_000 - 10 * at), Infinity);
+  assert.equal(predicted(15, (at) => 1_000 - 10 * at), 85);
+  assert.equal(predicted(115, (at) => 1_000 - 10 * Math.max(0, at - 100)), 85);
+  assert.equal(predicted(45, (at) => (at < 30 ? 1_000 : 4_000) - 10 * at), 355);
+  assert.equal(predicted(50, (at) => 200 - at), 150);
 });
 
-Deno.test("a burst, a compacted log and growth that has ended predict nothing", () => {
+Deno.test("a burst, a first slice, a compacted log and growth that has ended predict nothing", () => {
   assert.equal(predicted(20, (at) => at < 18 ? 1_000 : 300), Infinity);
-  assert.equal(predicted(110, (at) => 1_000 - at % 64), Infinity);
-  assert.equal(predicted(35, (at) => 1_000 - Math.min(at, 30)), Infinity);
-  assert.equal(predicted(31, (at) => at < 31 ? 1_000 - at : 1_900), Infinity);
+  assert.equal(predicted(49, (at) => 200 - at), Infinity);
+  assert.equal(predicted(110, (at) => 1_000 - 4 * (at % 64)), Infinity);
+  assert.equal(predicted(35, (at) => 1_000 - 10 * Math.min(at, 30)), Infinity);
+  assert.equal(predicted(31, (at) => at < 31 ? 1_000 - 10 * at : 1_900), Infinity);
 });

@@ -101,6 +101,6 @@ diskTest("without inodes, many streams are purged in part and compacted", [4 * D
   await user.fill((i) => user.publish(`S${i % names.length}.a`));
   user.site.nodes.forEach(takeInodes);
   for (const name of names) await user.api(`STREAM.PURGE.${name}`, { keep: 1 });
-  await user.expectResumed("S0");
+  await user.expectResumed(names[0]!);
   assert.equal(user.site.leader!.log.count(/Cannot record/), 0);
 });
