@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import type { SiteNode } from "../../support/mqtt/mqtt_site.ts";
 import { DISK, diskTest, DiskUser, MAX_PAYLOAD, PAYLOAD } from "./disk_user.ts";
+import { readMember, writeMember } from "../../../src/raft/members/member_file.ts";
 
 /** On these disks two messages fill a slice. */
 const TWO_PER_SLICE = Array(3).fill(60 * MAX_PAYLOAD);
@@ -89,3 +90,21 @@ for (const [sizes, named] of [[[8, 1, 1.5], /of node "c"/], [[1, 1, 1], /at node
     assert.match(error.description, named);
   });
 }
+
+diskTest("a snapshot replaces an unverified store that cannot be flushed", [DISK, DISK, DISK], async (user) => {
+  const [, , full] = await prepare(user);
+  await user.createStream("T", { max_msgs: 1 });
+  full.kill();
+  const member = "/data/streaming/.raft/test-cluster/member";
+  writeMember(full.files, member, { ...readMember(full.files, member)!, isStoreUnverified: true });
+  full.files.onCall = ({ kind, path }) =>
+    kind === "write" && path.includes("$JS.S/msgs") ? { code: "full" } : undefined;
+  await user.publish("S.a");
+  full.start();
+  await user.soon("the failed flush", () => full.log.count(/Unable to restore from a snapshot/) > 0);
+  user.site.isolate(full);
+  await user.api("STREAM.DELETE.S");
+  for (let i = 0; i < 100; i++, await user.site.sleep(200)) await user.soon("a publish", () => user.publish("T.a"));
+  user.site.cut.clear();
+  await user.soon("the installation", () => full.log.count(/installed snapshot/) > 0);
+});
