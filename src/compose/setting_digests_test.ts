@@ -12,3 +12,16 @@ Deno.test("a port that only one node has is a difference if it admits a user wit
   assert.deepEqual(differences({ port: 8080 }), []);
   assert.deepEqual(differences({ port: 8080, noAuthUser: "admin" }), ["users without a login"]);
 });
+
+Deno.test("logins and limits change the digests, and the order of users does not", () => {
+  const digests = (nats: object) => {
+    const options = defaultOptions();
+    Object.assign(options.nats, nats);
+    return settingDigests(options);
+  };
+  const users = [{ user: "a", password: "1" }, { user: "b", password: "2" }];
+  assert.deepEqual(digests({ users, port: 1 }), digests({ users: users.toReversed(), port: 2 }));
+  for (const change of [{ users }, { token: "t" }, { maxPayload: 1 }, { maxConnections: 1 }, { systemAccount: "S" }]) {
+    assert.notDeepEqual(digests(change), digests({}), JSON.stringify(change));
+  }
+});

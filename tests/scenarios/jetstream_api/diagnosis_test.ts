@@ -332,3 +332,10 @@ virtualTest("the log speaks of streams", started(), async (servers) => {
   await servers.client.api("STREAM.DELETE.S");
   assert.deepEqual(about(), ["INF Recovered 1 stream(s)", 'INF Stream "S" has been deleted']);
 });
+
+virtualTest("an ephemeral consumer without acks misses nothing", started({ max_msgs: 1 }), async (servers) => {
+  await TestConsumer.create(servers, "S", "w", { ack_policy: "none" });
+  await TestConsumer.create(servers, "S", "peek", { ack_policy: "none", name: "peek", durable_name: undefined });
+  await publishTo(servers, "s.a", "s.a", "s.a");
+  assert.deepEqual(await missedOf(servers), { w: 2 });
+});
