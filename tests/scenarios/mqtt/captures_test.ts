@@ -108,8 +108,9 @@ siteTest("only the log says why another account's stream refuses", { config: STR
   const client = await site.connect("pub", A);
   assert.equal(await client.publish("s/a", "1"), 0);
   client.send({ cmd: "publish", topic: "s/a", payload: "large", qos: 2, messageId: 2 });
-  const { properties } = await client.next("disconnect");
-  assert.equal(properties?.reasonString, "a stream of another account has refused the message");
+  assert.equal(await client.closeReason(), undefined);
+  assert.deepEqual(client.inbox, []);
+  assert.equal(site.leader!.log.count(/"pub" - a stream of another account has refused the message$/), 1);
   assert.equal(site.leader!.log.count(/stream "S" of account "B" has refused a message from account "A": .*size/), 1);
 });
 

@@ -66,7 +66,7 @@ siteTest("a repetition that the first copy keeps out of a stream is not refused"
   await site.sleep(100);
   leader.kill();
   assert.equal(await publisher.closeReason(), undefined);
-  assert.deepEqual(publisher.inbox.map(({ cmd }) => cmd), ["disconnect"]);
+  assert.deepEqual(publisher.inbox, []);
 });
 
 siteTest("a client's duplicate is refused only if no copy can be stored", { config: SMALL_ACCOUNT }, async (site) => {
