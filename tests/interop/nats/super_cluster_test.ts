@@ -29,9 +29,20 @@ async function startRegion(fixture: Scenario, region: Region, ports: Record<Regi
     }] }`;
     Deno.writeTextFileSync(`${fixture.folder}/${region}${i}.conf`, `${local(nodeText!.text)}\n${cluster}`);
     const name = `${region}${i}`;
-    return fixture.launch(["-c", `${name}.conf`, "-server_name", name, "-sd", name, "-a", "127.0.0.1", "-p", "-1"], {
-      env: { NODE: name },
-    });
+    const member = ["-clustered", "-cluster_node_id", name, "-cluster_peers", local("east0,east1,east2")];
+    return fixture.launch([
+      "-c",
+      `${name}.conf`,
+      "-server_name",
+      name,
+      "-sd",
+      name,
+      "-a",
+      "127.0.0.1",
+      "-p",
+      "-1",
+      ...member,
+    ]);
   });
   await Promise.race(nodes.map((node) => node.leads()));
   const client = await connect({ port: hub.port, reconnect: false });
