@@ -268,7 +268,7 @@ scenario("dashboard and alert rules use only metrics and labels that a cluster e
   const texts = await Promise.all(urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
   const known = labelsByName(texts);
   // These exist only with MQTT, a link or a problem. operations/visibility_test.ts raises their alerts.
-  const isConditional = (expression: string) => /nss_(mqtt|leaf|source|problem)/.test(expression);
+  const isConditional = (expression: string) => /nss_(mqtt|leaf|source|problem|stream_missed)/.test(expression);
   const asked = [...alertExpressions().filter((each) => !isConditional(each)), ...dashboardExpressions()];
   assert.ok(asked.length > 40, `${asked.length} expressions`);
   for (const expression of asked) {
@@ -314,8 +314,8 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
     'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="a"} 0x9 5x50',
     'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="b"} _x9 5x50',
   ],
-  StreamingSubscriptionFull: ['nss_problem{code="max_ack_pending"} 1'],
   StreamingQueueMissedMessages: ['nss_stream_missed_msgs_total{stream="JOBS"} _x9 5x50'],
+  StreamingSubscriptionFull: ['nss_problem{code="max_ack_pending"} 1'],
   StreamingManyRedeliveries: ['nss_durable_redeliveries_total{channel="foo",durable_name="d"} 0+120x60'],
   StreamingDeadLetters: ['nss_chan_dead_letters_total{channel="foo",instance="a"} 0+1x60'],
   StreamingPublishSlow: [

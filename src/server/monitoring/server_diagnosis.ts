@@ -28,7 +28,7 @@ export function reportedProblems(server: Monitored): Finding[] {
   const node = server.cluster === undefined ? "" : `node ${JSON.stringify(server.cluster.node_id)}: configuration: `;
   const problems = [
     ...failure === undefined ? [] : [{ ...failure, level: "error" as const }],
-    ...warnings.map((warning) => ({ ...warning, level: "warning" as const })),
+    ...warnings.map((warning) => ({ ...warning, level: levelOf(warning.text) })),
     ...own.map(({ text }) => ({
       ...kindOfAlarm(`configuration: ${text}`),
       level: "warning" as const,
@@ -36,6 +36,11 @@ export function reportedProblems(server: Monitored): Finding[] {
     })),
   ];
   return problems.map(({ code, level, text, remedy }) => ({ code, level, about, cause: sentence(text), remedy }));
+}
+
+/** An even number of voters is only wasteful, except that two survive no failure. */
+function levelOf(text: string): Finding["level"] {
+  return /^The cluster has (?!2 )\d+ voters/.test(text) ? "notice" : "warning";
 }
 
 function sentence(text: string): string {

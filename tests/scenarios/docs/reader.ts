@@ -187,9 +187,9 @@ export class Reader {
     for (const { monitorPort } of this.#running.filter(({ up, monitorPort }) => up === UP && monitorPort !== "")) {
       let problems: string[] = [];
       await eventually(async () => {
-        // The page may have ended this server.
+        // The page may have ended this server. It has no influence on the free disk space.
         const metrics = await fetch(`http://127.0.0.1:${monitorPort}/metrics`).then((reply) => reply.text(), () => "");
-        problems = metrics.match(/^nss_problem.*/gm) ?? [];
+        problems = metrics.match(/^nss_problem(?!.*code="disk_low").*/gm) ?? [];
         return problems.length === 0 || undefined;
       }, "health").catch(() => assert.fail(problems.join("\n")));
     }
