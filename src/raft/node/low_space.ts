@@ -105,7 +105,9 @@ export class LowSpace {
 
   /** Writes a snapshot of `bytes`, with the reserve's space if the disk has no other. */
   lend(bytes: number, write: () => Promise<void>): Promise<void> {
-    return this.#deps.reserve?.lend?.(bytes, write) ?? write();
+    // Entries that were in flight may take a part of the lent space.
+    const attempts = () => write().catch((error) => this.spend(error) ? write() : Promise.reject(error));
+    return this.#deps.reserve?.lend?.(bytes, attempts) ?? write();
   }
 
   /** Returns whether the failed write may succeed now. */
