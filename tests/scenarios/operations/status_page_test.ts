@@ -16,7 +16,13 @@ scenario(
     const client = await fixture.client(url, "me");
     const names = Array.from({ length: CHANNELS - 2 }, (_, i) => `channel.${i}`);
     await Promise.all([MARKUP, "long".repeat(40), ...names].map((name) => client.publish(name, "x")));
-    await client.subscribe(MARKUP, { start: "first", durable: "<b", manualAcks: true, maxInFlight: 1 });
+    await client.subscribe(MARKUP, {
+      start: "first",
+      durable: "<b",
+      manualAcks: true,
+      maxInFlight: 1,
+      ackWaitMillis: 1_000,
+    });
     const base = `http://127.0.0.1:${monitorPort}`;
 
     for (const look of [{ width: 360, height: 740, dark: true }, { width: 1280, height: 800 }]) {
@@ -28,11 +34,11 @@ scenario(
             `${count} rows`,
           );
         await shown(50);
-        const text = await page.evaluate("document.body.innerText") as string;
-        assert.ok(
-          text.includes("1 subscription is stalled") && text.includes(MARKUP) && text.includes("of 1,000"),
-          text,
-        );
+        const text = await eventually(async () => {
+          const text = await page.evaluate("document.body.innerText") as string;
+          return text.includes("1 subscription is stalled") ? text : undefined;
+        }, "the overdue ack");
+        assert.ok(text.includes(MARKUP) && text.includes("of 1,000"), text);
         assert.equal(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), true);
 
         await page.evaluate(`{
