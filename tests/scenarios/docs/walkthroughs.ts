@@ -17,7 +17,7 @@ import { Reader, type ReaderOptions, requirePrograms } from "./reader.ts";
 /** Sections that run in page order, in one directory and with the servers that earlier sections started. */
 export interface Walkthrough extends ReaderOptions {
   readonly page: string;
-  /** The page shows a problem on purpose. */
+  /** The example has a problem on purpose. */
   readonly hasProblem?: boolean;
   readonly sections: readonly string[];
   /** Checks the final state. */
@@ -311,6 +311,8 @@ export const walkthroughs: readonly Walkthrough[] = [
   {
     page: "docs/coming-from-nats-server.md",
     sections: ["One server"],
+    // The recorded store has overdue acks, and no worker runs.
+    hasProblem: true,
     setUp: async (reader) => writeFiles(systemFiles(), `${reader.fixture.folder}/data`, filesOf(goldenStore("2.14"))),
   },
   {
