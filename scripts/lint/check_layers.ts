@@ -45,7 +45,11 @@ const serverLayers = [
 }));
 
 /** The folders of the machine, from the lowest. Each may import the ones before it. */
-const streamingLayers = ["contents", "core", "streams", "retention", "stan", "consumers"].map((folder, i, all) => ({
+const streamingLayers = ["contents", "core", "streams", "retention", "delivery", "stan", "consumers"].map((
+  folder,
+  i,
+  all,
+) => ({
   place: `src/streaming/${folder}/`,
   mayImport: ["src/protocol/", ...all.slice(0, i).map((name) => `src/streaming/${name}/mod.ts`)],
   remedy: "folders of the machine import lower ones only, through their mod.ts; return an effect for anything else",

@@ -19,7 +19,8 @@ import {
   setTime,
 } from "./streams/mod.ts";
 import { type Context, correctTime } from "./core/mod.ts";
-import { acknowledgeOriginal, connect, disconnect, subscribe, unsubscribe } from "./stan/mod.ts";
+import { acknowledgeOriginal } from "./delivery/mod.ts";
+import { connect, disconnect, subscribe, unsubscribe } from "./stan/mod.ts";
 import { applyAcks, deleteConsumer, restartConsumer, setConsumer } from "./consumers/mod.ts";
 import { applyLoad } from "./stream_load.ts";
 import { followRetention, removeMessages } from "./retention/mod.ts";

@@ -15,7 +15,7 @@ import {
   type Subscription,
   waitOfLatest,
 } from "./core/mod.ts";
-import { learnFormerAcknowledged, learnSent, REASSIGNED } from "./stan/mod.ts";
+import { learnFormerAcknowledged, learnSent, REASSIGNED } from "./delivery/mod.ts";
 
 /**
  * Follower: applies the leader's delivery reports. Reports about former group members come last, their acks before

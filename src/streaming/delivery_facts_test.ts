@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine/machine_driver.ts";
 import { SECOND } from "../protocol/jetstream/mod.ts";
-import { REASSIGNED } from "./stan/mod.ts";
+import { REASSIGNED } from "./delivery/mod.ts";
 
 Deno.test("a statement comes in parts, and each subscription is whole in one of them", () => {
   const driver = new MachineDriver();

@@ -27,7 +27,8 @@ import {
   waitOfLatest,
 } from "./core/mod.ts";
 import { startIdling } from "./streams/mod.ts";
-import { armHeartbeat, overdue as expire, REASSIGNED, redeliver, storeRecord } from "./stan/mod.ts";
+import { overdue as expire, REASSIGNED, redeliver, storeRecord } from "./delivery/mod.ts";
+import { armHeartbeat } from "./stan/mod.ts";
 import { numberPending, releaseAllRemoved, resumeKeyOrder, resumeUnfinished } from "./consumers/mod.ts";
 
 /** Returns a message's timestamp, or 0n if the message was removed. */

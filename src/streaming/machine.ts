@@ -23,18 +23,15 @@ import {
 import {
   acknowledge,
   deliver,
-  heartbeat,
-  heartbeatDue,
   missing,
   offerQueued,
   overdue,
-  pinged,
   redeliverAll,
   releaseExhausted,
-  revoke,
   sentLate,
   undelivered,
-} from "./stan/mod.ts";
+} from "./delivery/mod.ts";
+import { heartbeat, heartbeatDue, pinged, revoke } from "./stan/mod.ts";
 import {
   accountState,
   asStream,

@@ -5,6 +5,7 @@
  *
  * `inspection.ts` is imported directly, because a running server seldom needs it.
  */
+export { copiedBy, COPY_PREFIX, copyKey, deadLetterChannelOf } from "./delivery/mod.ts";
 export {
   admitClose,
   admitConnect,
@@ -14,10 +15,6 @@ export {
   askedStart,
   type Backlog,
   backlogOf,
-  copiedBy,
-  COPY_PREFIX,
-  copyKey,
-  deadLetterChannelOf,
   type Destination,
   type Durable,
   durableOf,

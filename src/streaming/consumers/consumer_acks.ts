@@ -12,7 +12,7 @@ import {
   selectionOf,
   setDeadline,
 } from "../core/mod.ts";
-import { acknowledge, holderOf, overdue } from "../stan/mod.ts";
+import { acknowledge, holderOf, overdue } from "../delivery/mod.ts";
 import { awaitAck } from "./dispatch.ts";
 
 /** What an ack subject says about the delivery that it belongs to. */

@@ -12,7 +12,8 @@ import {
   storeDelivered,
 } from "../core/mod.ts";
 import { configureSub, consumerInUse, newConsumerSub, onStream } from "./consumers.ts";
-import { newGroup, positionBefore, storeRecord } from "../stan/mod.ts";
+import { newGroup, storeRecord } from "../delivery/mod.ts";
+import { positionBefore } from "../stan/mod.ts";
 import { beginAcks, withChangedInterest } from "../retention/mod.ts";
 
 /**

@@ -43,7 +43,8 @@ import {
   type Subscription,
   subscriptionOf,
 } from "../core/mod.ts";
-import { newGroup, positionBefore, proposeAck, shareDurable, storeRecord } from "../stan/mod.ts";
+import { newGroup, proposeAck, storeRecord } from "../delivery/mod.ts";
+import { positionBefore, shareDurable } from "../stan/mod.ts";
 import { resumeKeyOrder } from "./key_dispatch.ts";
 import { conflictInQueue, isCounted } from "./queue_conflicts.ts";
 import { releaseAllRemoved } from "./removed_messages.ts";

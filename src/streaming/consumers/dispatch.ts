@@ -28,7 +28,7 @@ import {
   selectionOf,
   setDeadline,
 } from "../core/mod.ts";
-import { countUp, offerQueued, proposeAck } from "../stan/mod.ts";
+import { countUp, offerQueued, proposeAck } from "../delivery/mod.ts";
 import { queueByKey, resumeKeyOrder } from "./key_dispatch.ts";
 import { releaseBefore, releaseMessage } from "./removed_messages.ts";
 import { required } from "../../protocol/assert.ts";

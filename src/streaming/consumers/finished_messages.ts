@@ -29,7 +29,7 @@ import {
   retainingConsumer,
   unfinishedUpTo,
 } from "../retention/mod.ts";
-import { proposesAcks, releaseExhausted } from "../stan/mod.ts";
+import { proposesAcks, releaseExhausted } from "../delivery/mod.ts";
 import { releaseMessage } from "./removed_messages.ts";
 
 /** The leader releases the messages here. A follower learns of that from its report, or else when it becomes leader. */

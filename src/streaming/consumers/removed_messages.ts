@@ -22,7 +22,7 @@ import {
   setUndeliverable,
   type StreamChannel,
 } from "../core/mod.ts";
-import { forgetRedeliveries, release, storeRecord } from "../stan/mod.ts";
+import { forgetRedeliveries, release, storeRecord } from "../delivery/mod.ts";
 
 /** The records of this many cursors take about a millisecond. */
 const CURSORS_AT_ONCE = 100;

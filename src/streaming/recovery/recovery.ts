@@ -31,7 +31,8 @@ import {
   type Subscription,
   subscriptionOf,
 } from "../core/mod.ts";
-import { addClient, copiedBy, COPY_PREFIX, newClient, newGroup } from "../stan/mod.ts";
+import { copiedBy, COPY_PREFIX, newGroup } from "../delivery/mod.ts";
+import { addClient, newClient } from "../stan/mod.ts";
 import { newConsumerSub, restoreConsumer } from "../consumers/mod.ts";
 import { attachRestored } from "../snapshot/mod.ts";
 import { consumersWithAcks, restoreAcks, restoreExhausted } from "../retention/mod.ts";

@@ -37,7 +37,7 @@ import {
 } from "../streams/mod.ts";
 import type { SubjectIndex } from "../contents/mod.ts";
 import { followRetention, legacyAcks, storeAcks, storeExhausted } from "../retention/mod.ts";
-import { copyKey, retainOriginal } from "../stan/mod.ts";
+import { copyKey, retainOriginal } from "../delivery/mod.ts";
 import { assert, required } from "../../protocol/assert.ts";
 
 export class Replay {

@@ -10,7 +10,7 @@ import {
   type RestoreMark,
   type Subscription,
 } from "../core/mod.ts";
-import { REASSIGNED } from "../stan/mod.ts";
+import { REASSIGNED } from "../delivery/mod.ts";
 import { fieldOf, writeStream, type Writing } from "../streams/mod.ts";
 import { CHANNELS_FIELD, ChannelSnapshot, type ConsumerSnapshot, STREAMS_FIELD } from "./format.ts";
 import { encodeTimeMarks } from "../../protocol/elapsed_time.ts";

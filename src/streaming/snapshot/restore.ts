@@ -17,7 +17,8 @@ import {
   subscriptionOf,
 } from "../core/mod.ts";
 import { DIGEST_SCHEME, UNKNOWN_DIGEST } from "../digest.ts";
-import { addClient, newClient, newGroup, REASSIGNED } from "../stan/mod.ts";
+import { newGroup, REASSIGNED } from "../delivery/mod.ts";
+import { addClient, newClient } from "../stan/mod.ts";
 import { addChannel, channelLimits, newChannel, restoreStreamFrom } from "../streams/mod.ts";
 import type { ChannelSnapshot, ConsumerSnapshot, StateSnapshot } from "./format.ts";
 import { sequencesIn } from "../../protocol/operations/sequence_runs.ts";

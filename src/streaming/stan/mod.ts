@@ -1,5 +1,5 @@
 /**
- * STAN clients, subscriptions and queue groups: admission, delivery, acks and redelivery.
+ * STAN clients and subscriptions: admission, start positions, durables and their administration.
  * Knows a JetStream consumer as one member of a queue group.
  * Must not know how a consumer dispatches.
  */
@@ -13,29 +13,7 @@ export {
 } from "./admission.ts";
 export { type Backlog, backlogOf, type Durable, durablesOf, missedBy, namesOf, unclaimedOf } from "./backlog.ts";
 export { addClient, armHeartbeat, connect, disconnect, heartbeat, heartbeatDue, newClient, pinged } from "./clients.ts";
-export {
-  acknowledgeOriginal,
-  copiedBy,
-  COPY_PREFIX,
-  copyKey,
-  deadLetterChannelOf,
-  releaseExhausted,
-  retainOriginal,
-} from "./dead_letters.ts";
-export { acknowledge, deliver } from "./delivery.ts";
 export { type Destination, inboxOf, movedTo } from "./moved.ts";
-export { forgetRedeliveries, proposeAck, proposesAcks, release } from "./pending.ts";
-export { holderOf, learnFormerAcknowledged, learnSent, newGroup, REASSIGNED, storeRecord } from "./queue_group.ts";
-export {
-  countUp,
-  missing,
-  offerQueued,
-  overdue,
-  redeliver,
-  redeliverAll,
-  sentLate,
-  undelivered,
-} from "./redelivery.ts";
 export { durableOf, sharedDurable, shareDurable } from "./shared_durables.ts";
 export { askedStart, startOf, startTime } from "./start_position.ts";
 export type { Leader } from "./subscription_condition.ts";

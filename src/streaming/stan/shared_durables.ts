@@ -4,7 +4,7 @@
  */
 import type { Subscribe } from "../../protocol/operations/operations.ts";
 import { type Channel, type Context, durableKey, type QueueGroup, type Subscription } from "../core/mod.ts";
-import { groupName, newGroup, storeRecord } from "./queue_group.ts";
+import { groupName, newGroup, storeRecord } from "../delivery/mod.ts";
 
 /** Matches the names that {@link sharedDurable} returns. */
 const SHARED_DURABLE = /^([a-zA-Z0-9_-]+)\/(.*):$/s;

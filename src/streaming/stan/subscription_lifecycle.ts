@@ -19,7 +19,7 @@ import {
   takeOffline,
   takeOver,
 } from "../core/mod.ts";
-import { addSubscription, join, leave, storeRecord, takesPlaceholder } from "./queue_group.ts";
+import { addSubscription, join, leave, storeRecord, takesPlaceholder } from "../delivery/mod.ts";
 import { clientOfShared, groupOf } from "./shared_durables.ts";
 
 /** Attaches a subscription. Nothing is sent to it before the client has its reply ({@link Machine.started}). */
