@@ -207,7 +207,8 @@ export class Reader {
 
   /** Kills the servers of these stores and deletes the stores. */
   async lose(...stores: readonly string[]): Promise<void> {
-    for (const { process } of this.#take(({ store }) => stores.includes(store))) await process.kill();
+    const isLost = ({ store }: Settings) => stores.some((lost) => `${lost}/`.startsWith(`${store}/`));
+    for (const { process } of this.#take(isLost)) await process.kill();
     for (const store of stores) Deno.removeSync(`${this.fixture.folder}/${store}`, { recursive: true });
   }
 
