@@ -14,6 +14,7 @@ import { Disks } from "./disks.ts";
 import { Faults } from "./faults.ts";
 import { Filling } from "./filling.ts";
 import { Lifetimes } from "./lifetimes.ts";
+import { withDistance } from "../distance.ts";
 
 const KB = 1024;
 /** What the server promises for its recovery from a full disk. Every other wait has the same limit. */
@@ -42,7 +43,12 @@ export class EdgeSimulation extends SiteSimulation {
     this.subscribers = [new Subscriber(this, "watcher", 5, ["p/#", "will/#"], 2)];
     this.faults = new Faults(this);
     const [latency, syncTime] = [random.pick([1, 10, 50]), random.pick([1, 10, 30])];
-    this.net.delay = (from, to) => from === "operator" || to === "operator" ? 15 : 0.1 + random.below(latency) / 10;
+    this.net.delay = withDistance(
+      seed,
+      random,
+      this.nodes,
+      (from, to) => from === "operator" || to === "operator" ? 15 : 0.1 + random.below(latency) / 10,
+    );
     for (const node of this.nodes) {
       node.setClockError(nanosFromMillis(this.faults.firstClockError(node)));
       node.onDisk = (files) => {
@@ -113,7 +119,8 @@ export class EdgeSimulation extends SiteSimulation {
       checkWills(this, []);
     };
     await this.eventually("the last publish", () => this.publishers.every(({ inFlight }) => inFlight.size === 0));
-    await this.sleep(500);
+    // With a window of one message, a distant subscriber needs minutes for its queue.
+    for (let known = -1; known < (known = watcher.distinctCount);) await this.sleep(2_000);
     // A message may still be on its way, and the will of a connection to a dead node takes 10 s.
     for (const end = this.clock.now() + DEADLINE; this.clock.now() < end; await this.sleep(1_000)) {
       try {

@@ -118,6 +118,10 @@ export class Subscriber extends Device {
     super(sim, id, version);
   }
 
+  get distinctCount(): number {
+    return this.got.values().reduce((sum, texts) => sum + new Set(texts).size, 0);
+  }
+
   numbersOf({ id }: Pick<Publisher, "id">): number[] {
     return (this.got.get(`p/${id}`) ?? []).map(Number);
   }
