@@ -106,6 +106,8 @@ export interface Nats {
   readonly mqtt?: MqttHost;
   /** Absent with an external server. */
   readonly leaves?: LeafLinks;
+  /** The number of clients, and `max_connections`. Absent with an external server. */
+  clientUsage?(): { readonly count: number; readonly limit: number };
   /** A connection for one purpose; `role` names it in logs and monitoring (`general`, `raft` ...). */
   connect(role: string): Awaitable<MessageBus>;
   /** A connection that monitoring does not list. Absent with an external server. */

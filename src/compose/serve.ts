@@ -128,6 +128,8 @@ class Serving implements RunningServer {
 
   #watchConfiguration(options: Options): void {
     if (options.streaming.cluster.clustered) this.#streaming.settingDigests = settingDigests(options);
+    const misspelled = (options.process.misspelledKeys ?? []).map((text) => ({ level: "warning" as const, text }));
+    this.#streaming.monitoring.startupProblems.report("keys", misspelled);
     const invalid = watchCertificates(options, this.#host.system);
     const problems = () => invalid().map((text) => ({ level: "warning" as const, text }));
     this.#streaming.monitoring.startupProblems.watch("certificates", problems);

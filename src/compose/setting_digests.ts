@@ -7,7 +7,11 @@ const DIGEST_BYTES = 2;
 
 /** The keys name the settings in `doctor`. A changed content needs a new key, or an upgrade would look like a difference. */
 export function settingDigests({ nats, streaming }: Options): Record<string, string> {
-  const settings = { "store_limits": streaming.limits, ...streaming.natsServer === "" && natsSettings(nats) };
+  const settings = {
+    "store_limits": streaming.limits,
+    "cluster_sync": streaming.cluster.sync ?? true,
+    ...streaming.natsServer === "" && natsSettings(nats),
+  };
   // A node need not have every port.
   const present = Object.entries(settings).filter(([, value]) => value !== undefined);
   return { ...Object.fromEntries(present.map(([name, value]) => [name, digestOf(value)])), release: RELEASE };
@@ -26,6 +30,7 @@ function natsSettings(nats: NatsOptions): Record<string, unknown> {
     "MQTT logins": mqtt &&
       { ...loginOf(mqtt), ...pick(mqtt, "passwords", "accessFile", "allowsAnonymous", "usesCommonName", "account") },
     "accounts and mappings": { accounts, systemAccount, mappings, ...pick(operators, "keys", "pinnedAccounts") },
+    "declared streams": nats.declaredStreams ?? [],
     "max_payload": nats.maxPayload,
     "limits for connections": pick(
       nats,

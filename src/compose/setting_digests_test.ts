@@ -25,3 +25,17 @@ Deno.test("logins and limits change the digests, and the order of users does not
     assert.notDeepEqual(digests(change), digests({}), JSON.stringify(change));
   }
 });
+
+Deno.test("a node that does not fsync, or declares another stream, differs", () => {
+  const options = defaultOptions();
+  const plain = settingDigests(options);
+  options.streaming.cluster.sync = true;
+  assert.deepEqual(settingDigests(options), plain);
+  options.streaming.cluster.sync = false;
+  options.nats.declaredStreams = [{ label: "S", name: "S", config: {}, consumers: [] }];
+  const changed = settingDigests(options);
+  assert.deepEqual(Object.keys(plain).filter((key) => plain[key] !== changed[key]), [
+    "cluster_sync",
+    "declared streams",
+  ]);
+});

@@ -33,6 +33,7 @@ import { type Choice, choiceOf, loadPlugins } from "./plugin_list.ts";
 import { ownerOf } from "./recorded_owner.ts";
 import type { JournalPlugin, Nats, Registry, StorePlugin, System } from "./registry.ts";
 import type { Host, RunningServer } from "./running_server.ts";
+import { NEAR } from "../protocol/monitoring/diagnosis.ts";
 
 export interface Plugins {
   readonly choice: Choice;
@@ -367,7 +368,9 @@ export class StreamingHost {
   /** A follower sends its configuration problems to the leader as alarms. */
   #processWarnings(isLeading: boolean): string[] {
     const isFollower = this.options.streaming.cluster.clustered && !isLeading;
+    const { count = 0, limit = 0 } = this.lifecycle.nats?.clientUsage?.() ?? {};
     return [
+      ...limit > 0 && count >= NEAR * limit ? [`the clients are near max_connections (${limit})`] : [],
       ...this.options.process.restoreMode === true ? [RESTORE_MODE] : [],
       ...this.isLameDuck ? [LAME_DUCK] : [],
       ...isFollower ? this.monitoring.startupProblems.all.map(({ text }) => `configuration: ${text}`) : [],

@@ -21,6 +21,8 @@ export interface ProcessOptions {
   restoreMode?: boolean;
   /** Security settings of the files that are ignored because a key is misspelled or misplaced. Absent: none. */
   securityErrors?: readonly string[];
+  /** The warnings about ignored keys that resemble a setting. */
+  misspelledKeys?: readonly string[];
 }
 
 export interface StreamingOptions {

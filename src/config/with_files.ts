@@ -66,6 +66,15 @@ function bindStreamingPart(tree: ConfigMap | undefined, into: ParsedOptions, io:
     checkFile(tree, into);
   }
   bindStreaming(tree, into.options, into.warnings, io.stores);
+  keepMisspelledKeys(into);
+}
+
+/** A key that has a security error is not reported twice. */
+function keepMisspelledKeys({ options: { process: settings }, warnings }: ParsedOptions): void {
+  const placeOf = (line: string) => /^.*?:\d+:\d+/.exec(line)?.[0];
+  const reported = new Set(settings.securityErrors?.map(placeOf));
+  const lines = warnings.filter((line) => line.includes("; did you mean ") && !reported.has(placeOf(line)));
+  if (lines.length > 0) settings.misspelledKeys = lines;
 }
 
 /** Collects the mistakes that the binders accept. With `-t`, throws for an ignored security setting. */

@@ -91,7 +91,10 @@ export function notConnected(error: StartFailed, options: Options, system: Syste
   const remedy = (isRefused ? certificateRemedy(options, system) : undefined) ?? REMEDIES.get(codeOf(error));
   if (remedy !== undefined) return new CommandFailed(`${error.message}: ${remedy}`, false, NO_REPLY);
   const place = placeBeside(options, system);
-  return new CommandFailed(`${error.message} at ${place}; say where with -nats_server`, false, NO_REPLY);
+  const advice = /maximum .*connections exceeded/.test(error.message)
+    ? "raise max_connections and reload, or close clients. The status page shows whether memory is the cause"
+    : "say where with -nats_server";
+  return new CommandFailed(`${error.message} at ${place}; ${advice}`, false, NO_REPLY);
 }
 
 export class AdminClient {

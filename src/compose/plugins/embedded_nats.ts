@@ -82,6 +82,7 @@ export const embeddedNats: BusPlugin = {
         announceNats(server, options.nats, log);
         server.routes.announce();
       },
+      clientUsage: () => ({ count: server.sessions.size, limit: server.options.maxConnections }),
       greetClients: () => opening.resolve(),
       connect(role) {
         const [bus, ...idle] = openBuses(server, options, role);

@@ -5,6 +5,8 @@ type AlarmKind = Pick<Finding, "code" | "remedy">;
 
 const SEE_LOG = "Look up the last [ERR] or [WRN] line of the log in docs/troubleshooting.md.";
 
+export const MISSED_ALARM = / removed from .* before delivery to /;
+
 const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
     pattern: /^(node ".*?": )?configuration: .* in ".*" expires on /,
@@ -53,6 +55,11 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
     pattern: /^(node ".*?": )?the flag -restore_mode /,
     code: "configuration",
     remedy: 'Run "restore", and then start the server without this flag.',
+  },
+  {
+    pattern: /^(node ".*?": )?the clients are near max_connections /,
+    code: "limit_near",
+    remedy: "Raise max_connections and reload, or close clients. At the limit, admin commands cannot connect either.",
   },
   {
     pattern: /^(node ".*?": )?lame duck mode /,
@@ -114,7 +121,7 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
     remedy: "Create the stream or channel for the dead letters, or make room in it. The server keeps trying.",
   },
   {
-    pattern: / removed from .* before delivery to /,
+    pattern: MISSED_ALARM,
     code: "alarm",
     remedy: "Raise the limits, or consume faster. This warning ends after an hour.",
   },

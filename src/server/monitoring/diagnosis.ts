@@ -12,6 +12,7 @@ import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } fr
 import { contactAge, diagnoseStream } from "./stream_diagnosis.ts";
 import { placeOf } from "./wording.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import { MISSED_ALARM } from "../../protocol/monitoring/alarm_kinds.ts";
 
 /** The most findings in a diagnosis. */
 const FINDINGS_MAX = 1_000;
@@ -28,7 +29,7 @@ const OTHER_ACCOUNTS: Finding = {
 export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: Clock): Promise<Diagnosis | Refusal> {
   const channels = channelsIn(server, scope);
   if (!Array.isArray(channels)) return channels;
-  const findings = serverFindings(server, scope.isSystem);
+  const findings: Finding[] = [];
   if (scope.name === "" && channels.length < server.streaming.channels.size) findings.push(OTHER_ACCOUNTS);
   const nodes = server.cluster?.members.length ?? 1;
   const examined = { nodes, streams: 0, consumers: 0, channels: 0, subscriptions: 0 };
@@ -50,6 +51,9 @@ export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: 
       findings.push(...diagnoseSubscription(server, subscription, conditionOf(subscription, first, server.leader)));
     }
   }
+  // Another stream's loss is no problem of the stream that was named.
+  const withLosses = scope.name === "" || findings.some(({ code }) => code === "missed");
+  findings.unshift(...serverFindings(server, scope.isSystem, withLosses));
   const omitted = Math.max(0, findings.length - FINDINGS_MAX);
   return {
     findings: findings.sort(bySeverity).slice(0, FINDINGS_MAX),
@@ -80,13 +84,15 @@ function isIn({ id, durableName, group }: Subscription, { consumer: name }: Diag
 }
 
 /** Only the system account learns the names and the usage of other accounts. */
-function serverFindings(server: Monitored, isSystem: boolean): Finding[] {
+function serverFindings(server: Monitored, isSystem: boolean, withLosses: boolean): Finding[] {
   const hidesNames = !isSystem && server.streaming.channels.keys().some(isAccountChannel);
   const cause =
     "The details can name other accounts' streams, so only the system account and the status page get them.";
   const isIncluded = (account: string) => isSystem || account === server.account;
   return [
-    ...reportedProblems(server).map((finding) => hidesNames ? { ...finding, cause } : finding),
+    ...reportedProblems(server).filter(({ cause }) => withLosses || !MISSED_ALARM.test(cause)).map((finding) =>
+      hidesNames ? { ...finding, cause } : finding
+    ),
     ...diagnoseNodes(server),
     ...diagnoseStorage(server),
     ...diagnoseAccounts(server, isIncluded),

@@ -6,7 +6,7 @@ import { loadReports, MessageTimes } from "../../../src/server/mod.ts";
 import { series, testRules } from "../../support/monitoring/alert_rules.ts";
 import { monitoredServer } from "../../support/monitoring/monitored_server.ts";
 import { MqttSite, SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { admin } from "./edge_site.ts";
+import { admin, ask } from "./edge_site.ts";
 import { type Examined, FINDING_CASES } from "./finding_cases.ts";
 
 const { diagnose, metricsPage } = await loadReports();
@@ -70,4 +70,38 @@ siteTest("the gate of a rolling restart waits for nodes, and for nothing else", 
   assert.match(reasonsToWait(...await state()).join(), /has not responded/);
   follower!.start();
   await site.until(async () => reasonsToWait(...await state()).length === 0);
+});
+
+siteTest("a follower's misspelled limit is reported until it is corrected", { nodes: 3 }, async (site) => {
+  const [follower] = site.followers;
+  await site.sleep(5_000);
+  await follower!.reload({ config: "max_conections: 10, unrelated_key: 1" });
+  const { findings } = await examine(site);
+  assert.deepEqual(findings.map(({ code }) => code), ["configuration"]);
+  assert.match(findings[0]!.cause, new RegExp(`"${follower!.name}".*did you mean "max_connections"`));
+  await follower!.reload({ config: "unrelated_key: 1" });
+  assert.deepEqual((await examine(site)).findings, []);
+});
+
+siteTest("max_connections is reported before it is reached", { config: "max_connections: 10" }, async (site) => {
+  const isReported = async () =>
+    (await site.leader!.server!.page("/metrics", query))!.body.includes('code="limit_near"');
+  for (let i = 0; i < 8; i++) await site.connect(`device-${i}`);
+  assert.equal(await isReported(), false);
+  await site.connect("ninth");
+  assert.equal(await isReported(), true);
+  await site.leader!.reload({ config: "max_connections: 20" });
+  assert.equal(await isReported(), false);
+});
+
+siteTest("a stream that is named does not get another stream's loss", {}, async (site) => {
+  const node = site.leader!;
+  for (const name of ["LOSSY", "WHOLE"]) {
+    await ask(node, `$JS.API.STREAM.CREATE.${name}`, { name, retention: "workqueue", max_age: 1e9 });
+  }
+  await ask(node, "LOSSY", "job");
+  await site.sleep(30_000);
+  const codes = async (name: string) =>
+    ((await admin(node, "doctor.info", { name })) as Diagnosis).findings.map(({ code }) => code);
+  assert.deepEqual([await codes("LOSSY"), await codes("WHOLE")], [["alarm", "missed"], []]);
 });
