@@ -105,14 +105,14 @@ export interface Connection {
   readonly isDeflated?: boolean;
   /** The bytes received so far, including those of an incomplete WebSocket message or TLS record that `read` cannot return yet. */
   readonly receivedBytes?: number;
-  /** The size of a buffer that this layer keeps for as long as the connection lasts. */
+  /** The bytes that this layer holds now without a reservation. */
   readonly bufferBytes?: number;
   /**
    * Reports at least the bytes that the connection holds before `read` can return them, whenever they grow. `undefined`
    * ends that. Absent: it holds no more than a socket.
    */
   watchInput?(listener: ((bytes: number) => void) | undefined): void;
-  /** From now on, the connection holds a large message that `read` cannot return yet only after reserving its size. */
+  /** From now on, the connection holds a message that `read` cannot return yet only after reserving its size. */
   limitInput?(reserve: ReserveInput): void;
   /** Resolves with the count of bytes put at the start of `into`; 0 when the peer has closed. Rejects with NetworkFailed. */
   read(into: Uint8Array): Promise<number>;

@@ -83,6 +83,11 @@ export abstract class StreamConnection implements Connection {
     this.#wake();
   }
 
+  /** The input that has arrived and was not read. */
+  get bufferBytes(): number {
+    return this.#waiting;
+  }
+
   protected get isReaderWaiting(): boolean {
     return this.#wakeReader !== undefined;
   }

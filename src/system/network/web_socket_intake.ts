@@ -1,14 +1,15 @@
 /**
- * Pauses the input of a WebSocket connection until there is memory for its large compressed message. The package
+ * Pauses the input of a WebSocket connection until there is memory for its compressed message. The package
  * buffers such a message whole, so the reader cannot do that.
  *
- * Invariant: a connection has at most one large message, which is either incomplete or not read yet.
+ * Invariant: a connection has at most one reserved message, which is either incomplete or not read yet.
  */
 import type { ReserveInput } from "../../ports/network.ts";
 import type { FrameReceiver, WebSocketEnd } from "./web_socket_library.ts";
-import { LARGE_MESSAGE, passOnParts } from "./web_socket_parts.ts";
+import { passOnParts, UNCOUNTED_MESSAGE } from "./web_socket_parts.ts";
 
-/** Reservations are multiples of this, so that a fragmented message seldom needs a second one. */
+const LARGE_MESSAGE = 64 * 1024;
+/** Reservations for large messages are multiples of this, so that a fragmented message seldom needs a second one. */
 const GRANULE = 1024 * 1024;
 /** The most that one byte of deflate's output can stand for. */
 const MAX_INFLATION = 1032;
@@ -48,7 +49,9 @@ export class Intake {
   limit(reserve: ReserveInput): void {
     this.#reserve = reserve;
     passOnParts(this.#receiver);
-    if (this.holdsLargeMessage) this.#first = this.#reserveFor(this.#incomplete)?.then(() => this.#first = undefined);
+    if (this.#incomplete > UNCOUNTED_MESSAGE) {
+      this.#first = this.#reserveFor(this.#incomplete)?.then(() => this.#first = undefined);
+    }
   }
 
   /** Calls `inflate` once the output of a compressed frame of this size fits. */
@@ -73,13 +76,13 @@ export class Intake {
 
   /** `hasPassedOn`: the reader may be waiting for memory, so no further parts may pile up. */
   #admit(bytes: number, proceed: () => void, hasPassedOn = false): void {
-    const isLarge = bytes > LARGE_MESSAGE;
-    if (this.#reserve === undefined || (!isLarge && this.#reserved === 0 && !hasPassedOn)) return proceed();
-    if (isLarge && bytes <= this.#reserved && !this.#hasEnded && this.#first === undefined) return proceed();
+    const isCounted = bytes > UNCOUNTED_MESSAGE;
+    if (this.#reserve === undefined || (!isCounted && this.#reserved === 0 && !hasPassedOn)) return proceed();
+    if (isCounted && bytes <= this.#reserved && !this.#hasEnded && this.#first === undefined) return proceed();
     this.#resume = () => {
       // The next message waits behind those of other connections.
       if (this.#hasEnded) this.#reserveFor(0);
-      const granted = this.#reserveFor(isLarge ? bytes : 0) ?? this.#first;
+      const granted = this.#reserveFor(isCounted ? bytes : 0) ?? this.#first;
       if (granted === undefined) proceed();
       else void granted.then(proceed);
     };
@@ -88,7 +91,7 @@ export class Intake {
 
   #reserveFor(bytes: number): Promise<void> | undefined {
     this.#hasEnded = false;
-    this.#reserved = Math.ceil(bytes / GRANULE) * GRANULE;
+    this.#reserved = bytes <= LARGE_MESSAGE ? bytes : Math.ceil(bytes / GRANULE) * GRANULE;
     return this.#reserve?.(this.#reserved);
   }
 }

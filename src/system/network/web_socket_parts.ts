@@ -1,10 +1,11 @@
 /**
- * Passes on the parts of a large uncompressed message as they arrive. The package would buffer the message whole, and
+ * Passes on the parts of an uncompressed message as they arrive. The package would buffer it whole and uncounted, and
  * nats-server sends up to 64 MB as one. The protocols inside do not depend on the boundaries of messages.
  */
 import type { FrameReceiver } from "./web_socket_library.ts";
 
-export const LARGE_MESSAGE = 64 * 1024;
+/** The package may buffer an incomplete message of this size, which the memory of a connection includes. */
+export const UNCOUNTED_MESSAGE = 1024;
 /** The receiver's state while it waits for a frame's payload. */
 const GET_DATA = 4;
 const TEXT = 1, BINARY = 2;
@@ -15,7 +16,7 @@ const MASK_SIZE = 4;
  * it has passed on any part.
  */
 export function passOnParts(receiver: FrameReceiver): boolean {
-  if (receiver._compressed || receiver._totalPayloadLength <= LARGE_MESSAGE) return false;
+  if (receiver._compressed || receiver._totalPayloadLength <= UNCOUNTED_MESSAGE) return false;
   const isInData = receiver._state === GET_DATA && receiver._opcode <= BINARY;
   const isText = (isInData ? receiver._opcode : receiver._fragmented) === TEXT;
   const parts = receiver._fragments.splice(0);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { loadWebSocketLibrary } from "./web_socket_library.ts";
-import { LARGE_MESSAGE, passOnParts } from "./web_socket_parts.ts";
+import { passOnParts, UNCOUNTED_MESSAGE } from "./web_socket_parts.ts";
 
 const MASK = [1, 2, 3, 4];
 const PING = Buffer.from([0x89, 0x83, ...MASK, 0, 0, 0]);
@@ -13,7 +13,7 @@ function frame(first: number, payload: Uint8Array): Buffer {
   return Buffer.concat([head, payload.map((byte, i) => byte ^ MASK[i % 4]!)]);
 }
 
-Deno.test("large messages pass in parts, however they are fragmented and cut", async () => {
+Deno.test("messages pass in parts, however they are fragmented and cut", async () => {
   const { Receiver } = await loadWebSocketLibrary();
   for (let seed = 1; seed <= 30; seed++) {
     const random = new SeededRandom(seed);
@@ -30,7 +30,7 @@ Deno.test("large messages pass in parts, however they are fragmented and cut", a
       size = random.pick([1, 7, 8_191, 30_000]);
       assert.ifError(await new Promise((done) => receiver.write(input.subarray(0, size), done)));
       passOnParts(receiver);
-      assert.ok(receiver._bufferedBytes + receiver._messageLength <= LARGE_MESSAGE, `seed ${seed}`);
+      assert.ok(receiver._bufferedBytes + receiver._messageLength <= UNCOUNTED_MESSAGE, `seed ${seed}`);
     }
     assert.ok(Buffer.concat(received).equals(Buffer.concat(payloads)), `seed ${seed}`);
   }

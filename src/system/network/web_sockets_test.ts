@@ -174,3 +174,21 @@ Deno.test("WebSocket client: a refusal and an oversized message are errors", asy
     await client.close();
   });
 });
+
+for (const isCompressed of [false, true]) {
+  Deno.test(`WebSocket: a small incomplete frame is ${isCompressed ? "reserved if compressed" : "counted"}`, () =>
+    listening({ allowsCompression: () => isCompressed }, async (port, outcome) => {
+      const client = await network.dial({ host: "127.0.0.1", port }, { timeout: LONG_TIMEOUT });
+      await client.write(request({ Host: "a.test", "Sec-WebSocket-Extensions": "permessage-deflate" }));
+      const connection = await outcome as Connection;
+      const reserved = new Promise((resolve) => connection.limitInput?.((bytes) => void resolve(bytes)));
+      const read = connection.read(new Uint8Array(100)).catch(() => 0);
+      // The head announces 4,096 bytes.
+      await client.write(
+        Uint8Array.of(isCompressed ? 0xc2 : 0x82, 0xfe, 16, 0, 0, 0, 0, 0, ...data.subarray(0, 1_000)),
+      );
+      if (isCompressed) assert.equal(await reserved, 4_096);
+      else assert.deepEqual([await read, connection.bufferBytes], [100, 900]);
+      await client.close();
+    }));
+}

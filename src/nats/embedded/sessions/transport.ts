@@ -173,12 +173,15 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     const { smallest, kept } = this.#buffers;
     // The budget covers the buffer up to `allowed`, and a reservation covers a larger one.
     let held = 0, allowed = kept;
+    const hold = (counted: number) => {
+      const needed = base + counted + (this.connection.bufferBytes ?? 0);
+      if (needed !== held) memory.hold("connections", needed - held);
+      held = needed;
+    };
     try {
       while (!this.#closed) {
         const counted = Math.min(Math.max(buffer.bytes.length, meter.isReserving ? smallest : 0), allowed);
-        const needed = base + counted + (this.connection.bufferBytes ?? 0);
-        if (needed !== held) memory.hold("connections", needed - held);
-        held = needed;
+        hold(counted);
         meter.isReading = true;
         const count = await this.connection.read(buffer.free);
         meter.received(count);
@@ -206,8 +209,11 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         const isShort = memory.isShortForClients;
         allowed = isShort && meter.isReserving ? Math.max(counted, smallest) : kept;
         const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, wanted, allowed));
-        // Released buffers can be collected only once the event loop has had a turn.
-        if (granted !== undefined) await granted.then(() => yieldToInput(clock));
+        if (granted !== undefined) {
+          hold(counted);
+          // Released buffers can be collected only once the event loop has had a turn.
+          await granted.then(() => yieldToInput(clock));
+        }
         if (this.#closed) return;
         const { length } = buffer.bytes;
         buffer.consume(used, count, wanted, meter.isReserving);
