@@ -8,7 +8,7 @@ export const COMMAND_FLAGS: readonly string[] = [
   ...["h", "help", "help_all", "help-all", "help_tls"],
   "check",
   ...["v", "version"],
-  "cluster_force_members",
+  ...["cluster_force_members", "cluster_force_delete"],
 ];
 
 /** For these ports 0 means any free port, as is usual in JavaScript. The command line uses -1. */

@@ -71,6 +71,7 @@ export interface Replica extends StandaloneReplica {
    * are durable. A call after a failure resumes the work.
    */
   restore(snapshot: Uint8Array, source: MessageSource): Awaitable<void>;
+  readonly omissions?: Omissions;
 
   /** Returns the messages that a snapshot covers and that are missing at the ends of the store's channels. */
   lacks(snapshot: Uint8Array): readonly Lack[];
@@ -151,4 +152,16 @@ export interface MessageSource {
 
   /** Whether other nodes hold the same messages `first` to `last` as this node's store. Waits for a node that can tell. */
   agrees(channel: string, incarnation: number, first: Sequence, last: Sequence): Promise<boolean>;
+}
+
+/** Removes a stream from a node whose memory cannot hold it. */
+export interface Omissions {
+  /** Returns the largest channel of a snapshot that is far above this node's memory budget. */
+  oversizedIn(snapshot: Uint8Array): string | undefined;
+  isStored(channel: string): boolean;
+  /**
+   * Deletes a channel from the store, and leaves it out of all snapshots and entries that this process applies. The state then
+   * differs from every other node's, so it must become that of a new cluster.
+   */
+  delete(channel: string): Awaitable<void>;
 }

@@ -21,7 +21,7 @@ export interface StartupDependencies {
   readonly failed: (error: unknown) => void;
 }
 
-const FORCING_INTERRUPTED = "forcing the membership was interrupted: run it again with the same list";
+const FORCING_INTERRUPTED = "forcing the membership was interrupted: run it again with the same list and flags";
 
 export class Startup {
   /** True while the node surveys its peers to decide how the cluster is formed. */

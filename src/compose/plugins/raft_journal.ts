@@ -6,18 +6,23 @@ import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import { checkOptions, openForcedMembership, openRaftJournal, type RaftOptions } from "../../raft/mod.ts";
 import type { JournalContext, JournalPlugin } from "../registry.ts";
 import { messagesOnly } from "../../store/messages_only_store.ts";
+import { StartFailed } from "../../protocol/errors.ts";
 
 export const raftJournal: JournalPlugin = {
   check(options) {
     checkOptions(raftOptions(options, NEW_STORE));
+    const { forceMembers, forceDelete } = options.streaming.cluster;
+    if (forceDelete !== "" && forceMembers.length === 0) {
+      throw new StartFailed("cluster_force_delete needs cluster_force_members");
+    }
   },
   wrap: messagesOnly,
   open(context) {
     const { options, system: { files, clock, random, log, network }, connect, onFatal } = context;
     const own = optionsOf(context);
     const ports = { files, clock, random, log };
-    const { forceMembers } = options.streaming.cluster;
-    if (forceMembers.length > 0) return openForcedMembership(own, forceMembers, ports);
+    const { forceMembers, forceDelete } = options.streaming.cluster;
+    if (forceMembers.length > 0) return openForcedMembership(own, forceMembers, ports, forceDelete);
     return openRaftJournal(own, { openBus: connect, ...ports, network, onFatal });
   },
 };

@@ -56,6 +56,18 @@ const memberRows: readonly OptionRow[] = [
     more: "For a cluster that has permanently lost its quorum; see [Clusters](cluster.md).",
     defaultText: "none",
   },
+  {
+    field: "streaming.cluster.forceDelete",
+    default: "",
+    kind: "string",
+    flags: ["cluster_force_delete"],
+    help: "With -cluster_force_members: delete this channel and its stream without loading them",
+    section: "Streaming Server Clustering Options",
+    more: "For a stream that [does not fit into the memory](guarantees.md#full-memory) of a majority. " +
+      "The channel of an indexed stream is usually `$JS.<name>`. Pass the same value on every node. " +
+      "The node's snapshot files must still fit into the memory.",
+    defaultText: "none",
+  },
 ];
 
 const logRows: readonly OptionRow[] = [

@@ -15,6 +15,7 @@ import type { StateDigests } from "./state_digests.ts";
 import { URGENT_INTERVAL, UrgentSnapshots } from "./urgent_snapshots.ts";
 import { FileFailed, isShortage } from "../../ports/files.ts";
 import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
+import { reportOversized } from "./oversized_state.ts";
 
 export interface SnapshotterDependencies {
   readonly options: CheckedOptions;
@@ -123,6 +124,7 @@ export class Snapshotter {
     if (snapshot === undefined) return true;
     node.update((raft) => raft.setElectable(false));
     this.wantedIndex = snapshot.mark.index;
+    reportOversized(this.#deps, snapshot.state);
     if (!await this.#untilSuperseded(() => replica.restore(snapshot.state, this.ownSource))) return false;
     this.#recordDigest(snapshot.mark);
     return !directory.member.isStoreUnverified || await this.#untilSuperseded(() => this.#markVerified());

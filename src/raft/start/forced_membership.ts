@@ -1,7 +1,8 @@
 /**
  * Rebuilds a cluster that has permanently lost its majority, offline and at the operator's request. The first node of
  * the list continues alone with its whole log under a new identity. The other listed nodes discard their logs and join
- * it. A lost node can never return as its old incarnation.
+ * it. A lost node can never return as its old incarnation. No other replica of the old history remains, so this is also the
+ * only moment at which a node may delete a channel on its own.
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Files } from "../../ports/files.ts";
@@ -19,6 +20,7 @@ import { crc32c } from "../wire/mod.ts";
 import { refuseStandaloneStore } from "./standalone_store.ts";
 import { refuseCorruptStore } from "./store_repair.ts";
 import { applyPredecessor, applyWholeLog } from "./whole_log.ts";
+import { channelLabel } from "../../protocol/channel_labels.ts";
 
 export interface ForcedMembershipPorts {
   readonly files: Files;
@@ -29,12 +31,14 @@ export interface ForcedMembershipPorts {
 
 /**
  * Returns a journal whose start forces the membership on this node's disk. `members` lists the surviving nodes,
- * beginning with the one whose log is kept. Throws StartFailed, also if the directory is in use.
+ * beginning with the one whose log is kept. `deleted` names a channel that is deleted without being loaded.
+ * Throws StartFailed, also if the directory is in use.
  */
 export function openForcedMembership(
   options: RaftOptions,
   members: readonly string[],
   ports: ForcedMembershipPorts,
+  deleted = "",
 ): BaseJournal {
   const checked = checkOptions({ ...options, peers: [], bootstrap: false });
   for (const [i, name] of members.entries()) {
@@ -42,7 +46,7 @@ export function openForcedMembership(
     if (members.indexOf(name) !== i) throw new StartFailed(`cluster_force_members: ${name} is listed twice`);
   }
   const directory = new RaftDirectory(ports.files, ports.random, checked);
-  return new ForcedMembership(directory, members, checked.store.apart === true, ports);
+  return new ForcedMembership(directory, members, checked.store.apart === true, ports, deleted);
 }
 
 class ForcedMembership implements BaseJournal {
@@ -53,6 +57,7 @@ class ForcedMembership implements BaseJournal {
   readonly logPath: string;
   readonly #directory: RaftDirectory;
   readonly #members: readonly string[];
+  readonly #deleted: string;
   readonly #isSeparate: boolean;
   readonly #ports: ForcedMembershipPorts;
 
@@ -61,7 +66,9 @@ class ForcedMembership implements BaseJournal {
     members: readonly string[],
     isSeparate: boolean,
     ports: ForcedMembershipPorts,
+    deleted: string,
   ) {
+    this.#deleted = deleted;
     this.nodeId = directory.member.nodeId;
     this.logPath = directory.logPath;
     this.#directory = directory;
@@ -88,8 +95,10 @@ class ForcedMembership implements BaseJournal {
           `the one with the longest log first; to have this one join them, wipe it`,
       );
     }
-    const isDone = member.former.some((one) => forcedIdentity(one, this.#members) === old);
-    const identity = isDone ? old : forcedIdentity(old, this.#members);
+    const request = this.#deleted === "" ? this.#members : [...this.#members, `without ${this.#deleted}`];
+    const isDone = member.former.some((one) => forcedIdentity(one, request) === old);
+    if (this.#isFirst && this.#deleted !== "" && !member.forcing) this.#checkDeletion(replica, isDone);
+    const identity = isDone ? old : forcedIdentity(old, request);
     if (this.#isFirst && (!isDone || member.forcing)) await this.#goOn(identity, replica);
     else if (!isDone) directory.renew(new Nuid(random).next(), identity);
     await replica.belongTo(identity);
@@ -118,6 +127,17 @@ class ForcedMembership implements BaseJournal {
     return this.#members[0] === this.nodeId;
   }
 
+  #checkDeletion(replica: Replica, isDone: boolean): void {
+    const isStored = replica.omissions?.isStored(this.#deleted) === true;
+    if (isStored !== isDone) return;
+    const name = JSON.stringify(this.#deleted);
+    throw new StartFailed(
+      isDone
+        ? `cluster_force_delete: ${name} was deleted with this list before: change the list after its first node`
+        : `cluster_force_delete: this node has no channel ${name}: a stream's channel is usually "$JS.<name>"`,
+    );
+  }
+
   /**
    * A Go cluster has lost its majority, so this node's Go log is imported alone. The Go server's files stay until the
    * end, so an interrupted import can be repeated.
@@ -125,6 +145,7 @@ class ForcedMembership implements BaseJournal {
   async #inherit(predecessor: Predecessor, replica: Replica): Promise<void> {
     const directory = this.#directory;
     const { clock, random, log } = this.#ports;
+    if (this.#deleted !== "") throw new StartFailed("cluster_force_delete is not for the state of a Go cluster");
     if (!this.#isFirst || this.#members.length > 1) {
       throw new StartFailed(
         `the state of a Go cluster can be taken over from one node alone: name only the one whose log goes furthest ` +
@@ -154,6 +175,10 @@ class ForcedMembership implements BaseJournal {
     const { log } = this.#ports;
     refuseCorruptStore(replica);
     directory.beginForcing(identity);
+    if (this.#deleted !== "") {
+      await replica.omissions?.delete(this.#deleted);
+      log.notice(`deleted ${channelLabel(this.#deleted)}`);
+    }
     directory.chooseSnapshot((state) => replica.lacks(state), true);
     const summary = directory.summary();
     const { wal } = directory;

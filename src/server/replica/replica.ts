@@ -30,6 +30,7 @@ import { StreamCompactor } from "./stream_compactor.ts";
 import { Feature, OPERATIONS_VERSION } from "../../protocol/features.ts";
 import { doInSlices, Pauses, runInSlices } from "../../ports/time_slices.ts";
 import type { MemoryBudget } from "../../protocol/memory_budget.ts";
+import { OmittedChannels } from "./snapshots/omitted_channels.ts";
 
 const NO_MEMORY_FOR_SNAPSHOT =
   "insufficient memory: this node holds more than its budget, and its log grows meanwhile; " +
@@ -71,6 +72,7 @@ export class Replica implements ReplicaPort {
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Corruption[];
   readonly memory: MemoryBudget | undefined;
+  readonly omissions: OmittedChannels;
   readonly #health: Health | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
   readonly #unverified = new Set<string>();
@@ -111,6 +113,7 @@ export class Replica implements ReplicaPort {
     this.damages = damages;
     this.#health = deps.health;
     this.memory = deps.memory;
+    this.omissions = new OmittedChannels(recorder, deps.memory);
     this.#configuredLimits = deps.limits ?? { maxChannels: 0, channels: [] };
     this.#compactor = new StreamCompactor({
       ...{ machine, recorder, outbound, clock },
@@ -137,7 +140,7 @@ export class Replica implements ReplicaPort {
   }
 
   apply(operations: readonly Operation[], index: number): Awaitable<readonly Outcome[]> {
-    return this.#applying.apply(operations, index);
+    return this.#applying.apply(this.omissions.keptOperations(operations), index);
   }
 
   whenDurable(operations: readonly Operation[], outcomes: readonly Outcome[]): Promise<void> | undefined {
@@ -266,7 +269,7 @@ export class Replica implements ReplicaPort {
   async restore(snapshot: Uint8Array, source: MessageSource): Promise<void> {
     const decoding = runInSlices(decodeSnapshotInSteps(snapshot), this.#clock);
     const decoded = isLater(decoding) ? await decoding : decoding;
-    const { channels } = decoded;
+    const channels = this.omissions.keptChannels(decoded.channels);
     const incarnations = this.#restoring = new Map(channels.map(({ name, incarnation }) => [name, incarnation]));
     const checker = {
       outdated: (name: string) => this.#isOutdated(name, incarnations),
@@ -276,7 +279,7 @@ export class Replica implements ReplicaPort {
     try {
       const pauses = new Pauses(this.#clock);
       await restoreMessages(channels, checker, source, this.#recorder, () => pauses.pause());
-      const steps = this.#machine.restoreInSteps(decoded);
+      const steps = this.#machine.restoreInSteps({ ...decoded, channels });
       const done = doInSlices(() => !steps.next().done, this.#clock);
       if (isLater(done)) await done;
       for (const messages of recentPublishes(decoded)) this.#recent?.add(messages, this.#clock.now());
@@ -292,7 +295,7 @@ export class Replica implements ReplicaPort {
   }
 
   lacks(snapshot: Uint8Array): readonly Lack[] {
-    return decodeSnapshot(snapshot).channels.flatMap(({ name, last, expiredBefore }) => {
+    return this.omissions.keptChannels(decodeSnapshot(snapshot).channels).flatMap(({ name, last, expiredBefore }) => {
       const held = this.#recorder.channels.get(name)?.messages.last ?? 0;
       if (expiredBefore > last || held >= last) return [];
       return [{ channel: name, from: Math.max(held + 1, expiredBefore, 1), to: last }];

@@ -84,3 +84,40 @@ siteTest(
     assert.equal(down.log.count(/installed snapshot/), 1);
   },
 );
+
+siteTest("a forced membership deletes an oversized stream, and keeps the others", CLUSTER, async (site) => {
+  await restart(site, site.nodes, LARGE);
+  let nats = await client(site.leader!);
+  for (const name of ["A", "K"]) await create(nats, name, BUCKET);
+  for (let i = 0; i < 300; i++) await put(nats, keyOf(i));
+  const snapshots = () => site.nodes.map(({ log }) => log.count(/took snapshot \d+ of 9\d{6} /));
+  while (snapshots().includes(0)) await put(nats, "A.large", "", "x".repeat(900_000));
+  await put(nats, keyOf(300));
+  const { seq } = await put(nats, "A.last");
+  const nodes = [site.leader!, ...site.followers];
+  for (const node of nodes) node.kill();
+  site.options = { ...site.options, ...SMALL };
+  nodes[1]!.start();
+  await site.until(() => nodes[1]!.log.count(/stream "K" takes the most.*-cluster_force_delete '\$JS.K'/) > 0);
+  nodes[1]!.kill();
+  const force = async (node: SiteNode, channel: string) => {
+    node.start("-cluster_force_members", nodes.map(({ name }) => name).join(), "-cluster_force_delete", channel);
+    await site.until(() => node.server !== undefined || node.fatal !== undefined);
+    await node.stop();
+    return node.fatal ?? "";
+  };
+  assert.match(await force(nodes[0]!, "K"), /has no channel "K"/);
+  for (const node of [...nodes, nodes[0]!]) assert.equal(await force(node, "$JS.K"), "");
+  for (const node of nodes) node.start();
+  await site.sleep(6_000);
+  for (const { log } of nodes) {
+    assert.equal(log.count(/takes the most|lost|\$JS\.K/), 0);
+  }
+  nodes[0]!.kill();
+  await site.until(() => site.leader !== undefined);
+  nats = await client(site.leader!);
+  assert.deepEqual((await nats.api("STREAM.NAMES")).streams, ["A"]);
+  assert.equal((await nats.api("STREAM.MSG.GET.A", { last_by_subj: "A.last" })).message.seq, seq);
+  assert.equal(await create(nats, "K", BUCKET), undefined);
+  assert.equal((await put(nats, keyOf(0))).seq, 1);
+});

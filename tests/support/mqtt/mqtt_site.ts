@@ -181,7 +181,7 @@ export class SiteNode {
     return this.isUp && last?.endsWith("ready") === true;
   }
 
-  start(): void {
+  start(...flags: string[]): void {
     const { site, files } = this;
     const clock = this.clock = new ProcessClock(site.clock);
     clock.shiftWall(this.#clockError);
@@ -197,7 +197,7 @@ export class SiteNode {
     };
     const usage = () => ({ memory: 0, memoryLimit: site.options.memory, cores: 0, cpu: 0 });
     const { serve, builtIns } = this.program ?? CURRENT;
-    serve(this.#options(), {
+    serve(this.#options(flags), {
       system: { clock, random: site.random.fork(), files, network, log, natsLog: log, usage } as unknown as System,
       registry: builtIns(),
       runtime: "test",
@@ -294,7 +294,7 @@ export class SiteNode {
     return wire;
   }
 
-  #options(): Options {
+  #options(flags: string[] = []): Options {
     const { nodes, options: { mqtt = "", streaming = "" } } = this.site;
     const config = this.ownConfig ?? this.site.options.config ?? "";
     const others = this.ownConfig === undefined ? nodes.filter((node) => node !== this) : [];
@@ -309,7 +309,7 @@ export class SiteNode {
     // Any other file is empty.
     const read = (path: string) => path === "x.conf" ? text : "";
     const { parseCommandLine, effectiveOptions } = this.program ?? CURRENT;
-    const parsed = parseCommandLine(["-c", "x.conf"], { read, env: () => undefined });
+    const parsed = parseCommandLine(["-c", "x.conf", ...flags], { read, env: () => undefined });
     assert.ok(parsed.kind === "run", parsed.kind === "exit" ? parsed.stderr : "");
     return effectiveOptions(parsed.options, () => undefined);
   }
