@@ -19,14 +19,16 @@ async function allResume(site: EdgeSite, clients: readonly Traffic[], event: str
   const election = `${await site.leader()} leads after ${secondsSince(began)} s`;
   const elected = performance.now();
   const waits = await Promise.all(clients.map(async (client) => {
-    const { name, sent } = client;
+    const { name, sent, acked: { size: ackCount } } = client;
+    let firstAck: string | undefined;
     await eventually(() => {
       assert.equal(client.failure, undefined, `${name} has given up: ${client.failure}`);
+      if (client.acked.size > ackCount) firstAck ??= secondsSince(elected);
       return site.leaders.length > 0 && client.hasPassed(sent) || undefined;
     }, `${event}: a message of ${name}`);
-    return `${name} ${secondsSince(elected)}`;
+    return `${name} ${firstAck}/${secondsSince(elected)}`;
   }));
-  console.log(`${event}: ${election}; seconds from then: ${waits.join(", ")}`);
+  console.log(`${event}: ${election}; seconds to the first ack/a new delivery: ${waits.join(", ")}`);
 }
 
 networkScenario(

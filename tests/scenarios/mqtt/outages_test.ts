@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 
+const DEVICE = { ...PERSISTENT, will: { topic: "will", payload: "gone", qos: 1 } };
+
 for (const delay of [1, 150]) {
   for (const outage of [3_000, 25_000]) {
     siteTest(
@@ -10,7 +12,7 @@ for (const delay of [1, 150]) {
       { nodes: 3 },
       async (site) => {
         site.net.delay = (from, to) => from === "client" || to === "client" ? 0.1 : delay;
-        let wires = await Promise.all(site.nodes.map((node) => node.connect(node.name, PERSISTENT)));
+        let wires = await Promise.all(site.nodes.map((node) => node.connect(node.name, DEVICE)));
         await Promise.all(wires.map((wire, i) => wire.subscribe(`t/${i}`)));
         for (const node of site.nodes) site.isolate(node);
         await site.sleep(outage);
@@ -19,7 +21,7 @@ for (const delay of [1, 150]) {
         const reconnects = outage > 9_000;
         if (reconnects) {
           wires = await Promise.all(site.nodes.map(async (node) => new MqttWire(await node.dial(1883), 5)));
-          wires.forEach((wire, i) => wire.sendConnect(site.nodes[i]!.name, PERSISTENT));
+          wires.forEach((wire, i) => wire.sendConnect(site.nodes[i]!.name, DEVICE));
         }
         const ackTimes = Promise.all(wires.map(async (wire, i) => {
           if (reconnects) assert.equal((await wire.next("connack")).sessionPresent, true);

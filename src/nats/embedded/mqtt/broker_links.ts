@@ -71,16 +71,19 @@ export class BrokerLinks {
     if (requests === undefined) return this.#end(node, false);
     node.silentTicks = 0;
     for (const request of requests) {
-      if (request.kind === "hello") this.#replaceEarlier(node, request);
+      if (request.kind === "hello") this.#greet(node, request);
       if (!node.isClosed) this.#listener.received(node, request);
     }
   }
 
-  #replaceEarlier(node: RemoteNode, hello: NonNullable<RemoteNode["hello"]>): void {
+  /** The link replaces an earlier one of its node. */
+  #greet(node: RemoteNode, hello: NonNullable<RemoteNode["hello"]>): void {
     const other = [...this.#nodes.values()].find((each) => each.hello?.node === hello.node);
     const isOvertaken = other?.hello?.process === hello.process && other.hello.attempt > hello.attempt;
     node.hello = hello;
     if (other !== undefined) this.#end(isOvertaken ? node : other, false);
+    // The node holds some requests until its first frame.
+    if (!node.isClosed) node.end.heartbeat();
   }
 
   #end(node: RemoteNode, isLost: boolean): void {

@@ -141,6 +141,10 @@ export class BrokerRequests implements Attachment {
     this.#owner.stranded();
   }
 
+  get hasUnsentWill(): boolean {
+    return this.#hasWill && !this.#isKnown;
+  }
+
   get isCancellingWill(): boolean {
     const last = this.#pending.get(this.#lastNumber)?.request;
     return this.#hasWill && last?.kind === "close" && !last.keepsWill;

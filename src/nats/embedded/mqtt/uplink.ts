@@ -17,6 +17,8 @@ const GIVE_UP_TIME: Millis = NODE_TIMEOUT - 2 * TICK;
 export interface Attachment {
   /** Whether a DISCONNECT has cancelled a will, and the broker has yet to record that. */
   readonly isCancellingWill: boolean;
+  /** Whether its CONNECT has a will and has not been sent. Such a request cannot be repeated to another broker. */
+  readonly hasUnsentWill: boolean;
   /** Claims the session again, and repeats the requests that have no reply. */
   attach(): void;
   received(event: BrokerEvent): void;
@@ -90,7 +92,10 @@ export class Uplink {
     this.#drop();
     this.#current = typeof broker === "string" ? this.#openRemote(broker, term) : this.#openLocal(broker);
     this.send({ kind: "hello", ...this.#identity, attempt: ++this.#attempts });
-    for (const attachment of [...this.attachments.values()]) attachment.attach();
+    // After a partition, the first beacons may be those of a broker that has stopped. Wills wait for its first reply.
+    for (const attachment of [...this.attachments.values()]) {
+      if (typeof broker !== "string" || !attachment.hasUnsentWill) attachment.attach();
+    }
     this.send({ kind: "attached" });
   }
 
@@ -120,16 +125,23 @@ export class Uplink {
   #openRemote(broker: string, term: number): Current | undefined {
     const channel = this.#channel;
     if (channel === undefined) return undefined;
+    let hasReplied = false;
     const address = channel.listen((frame) => {
       const events = end.receive(frame);
       if (events === undefined) return this.#drop();
       this.#silentTicks = 0;
+      if (!hasReplied) this.#sendWills();
+      hasReplied = true;
       for (const event of events) this.#dispatch(event);
     });
     const end = channel.open<NodeRequest, BrokerEvent>(broker, address);
     // The new broker gets some time to reply, but a link that never works must not keep the connections open.
     this.#silentTicks = Math.min(this.#silentTicks, GIVE_UP_TIME / TICK - 2);
     return { broker, term, send: end.send, heartbeat: end.heartbeat, close: () => channel.stopListening(address) };
+  }
+
+  #sendWills(): void {
+    for (const attachment of this.attachments.values()) if (attachment.hasUnsentWill) attachment.attach();
   }
 
   #dispatch(event: BrokerEvent): void {
