@@ -19,7 +19,7 @@ export {
   type StorePlugin,
   type System,
 } from "./registry.ts";
-export { connectAsUser, type UserLogin } from "./user_connection.ts";
+export { connectAsUser, type UserConnection, type UserLogin } from "./user_connection.ts";
 export { type Host, type RunningServer, serve, VERSION } from "./serve.ts";
 export { ineffectiveNats } from "./wiring/nats/unsupported_nats.ts";
 export { certificateWarnings } from "./wiring/nats/certificate_warnings.ts";

@@ -13,6 +13,7 @@ import {
   type Monitored,
   Rates,
   type Reports,
+  type Sampled,
   StartupProblems,
 } from "../server/mod.ts";
 import type { PausablePart } from "../disk_stall/mod.ts";
@@ -72,6 +73,19 @@ export class Monitoring {
     return readable === undefined
       ? this.#streamingPage(reports, path, query)
       : readable.then(() => this.#streamingPage(reports, path, query));
+  }
+
+  /** What the history samples. It is much cheaper than the state that pages get. */
+  get sampled(): Sampled | undefined {
+    const { server } = this.#lifecycle;
+    return server && {
+      streaming: server.machine.state,
+      stores: server.recorder.channels,
+      leader: server.leader,
+      traffic: server.traffic,
+      places: server.health.places,
+      memory: this.#host.system.usage?.(),
+    };
   }
 
   async diagnose(scope: DiagnosisScope): Promise<Diagnosis | Refusal> {
@@ -206,6 +220,7 @@ export class Monitoring {
     return {
       // A standby has not read the store, so it does not know the store's cluster id.
       clusterId: server === undefined ? "" : streaming.clusterId,
+      name: this.#options.nats.cluster.name || (isClustered ? "" : this.#options.nats.serverName),
       serverId,
       version: VERSION,
       release: RELEASE,

@@ -4,10 +4,10 @@
  */
 import { BUILD, type Options, RELEASE, VERSION, withStoreOf } from "../config/mod.ts";
 import { messageOf, StartFailed } from "../protocol/errors.ts";
-import type { Page } from "../protocol/json/json_page.ts";
+import { jsonPage, type Page } from "../protocol/json/json_page.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Awaitable } from "../protocol/units.ts";
-import { identityLines } from "../server/mod.ts";
+import { type History, identityLines, loadReports } from "../server/mod.ts";
 import type { Nats } from "./registry.ts";
 import type { Host, RunningServer } from "./running_server.ts";
 import { storeWarnings } from "./store_warnings.ts";
@@ -45,6 +45,7 @@ class Serving implements RunningServer {
   /** A reload replaces it when it first enables JetStream. */
   #streaming: StreamingHost;
   #monitor: Awaited<ReturnType<Host["monitor"]>>;
+  #history: History | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(options: Options, host: Host, plugins: Plugins) {
@@ -100,9 +101,13 @@ class Serving implements RunningServer {
     nats.announce?.();
     void first.admitClients(nats);
     await first.start(store, nats);
+    if (this.#monitor === undefined) return;
+    const { History } = await loadReports();
+    this.#history = new History(system.clock, () => this.#streaming.monitoring.sampled);
   }
 
   page(path: string, query: URLSearchParams, address = this.monitorUrl): Awaitable<Page | undefined> {
+    if (path === "/streaming/historyz") return jsonPage({ samples: this.#history?.samples ?? [] }, null, "");
     return this.#streaming.monitoring.page(path, query, address);
   }
 
@@ -192,6 +197,7 @@ class Serving implements RunningServer {
 
   async #stop(): Promise<void> {
     const streaming = this.#streaming;
+    this.#history?.stop();
     streaming.beginStop();
     const mqtt = streaming.lifecycle.nats?.mqtt;
     if (mqtt !== undefined) await mqtt.disconnectAll();

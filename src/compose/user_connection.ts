@@ -1,8 +1,10 @@
 /** Connects to NATS as a given user, so that NATS checks the password and enforces the permissions. */
 import type { Options } from "../config/mod.ts";
-import type { MessageBus } from "../ports/message_bus.ts";
+import type { UserConnection } from "./plugins/external_nats.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import type { System } from "./registry.ts";
+
+export type { UserConnection };
 
 export interface UserLogin {
   readonly user: string;
@@ -14,10 +16,10 @@ export async function connectAsUser(
   options: Options,
   { user, password }: UserLogin,
   system: System,
-): Promise<MessageBus | undefined> {
+): Promise<UserConnection | undefined> {
   // Empty credentials would fall back to the server's own login.
   if (user === "" || password === "") return undefined;
-  const { connectBeside } = await import("./plugins/external_nats.ts");
+  const { connectUserBeside } = await import("./plugins/external_nats.ts");
   const { nats, streaming } = options;
   const own = { username: "", password: "", token: "", credentials: "", nkeySeedFile: "" };
   const natsServer = streaming.natsServer.replaceAll(/\/\/[^/,]*@/g, "//");
@@ -27,7 +29,7 @@ export async function connectAsUser(
     streaming: { ...streaming, ...own, natsServer },
   };
   try {
-    return await connectBeside(asUser, "status-page", system);
+    return await connectUserBeside(asUser, "status-page", system);
   } catch (error) {
     const { code } = (error as { cause?: { code?: unknown } }).cause ?? {};
     if (error instanceof StartFailed && code === "AUTHORIZATION") return undefined;

@@ -54,8 +54,16 @@ export function hostOf({ options, log, files, onFatal }: HostRequest): Host {
       const { startMonitor } = await import("./monitor.ts");
       const PageLogin = options.streaming.pageLogin ? (await import("./page_login.ts")).PageLogin : undefined;
       const login = PageLogin && ((isSecure: boolean) => {
-        const port = async () => JSON.parse((await pages("/varz", new URLSearchParams()))?.body ?? "{}").port;
-        return new PageLogin({ options, system, isSecure, port });
+        const natsPage = async (path: string, query = "") => {
+          const page = await pages(options.nats.httpBasePath.replace(/\/$/, "") + path, new URLSearchParams(query));
+          return page?.status === 200 ? JSON.parse(page.body) : {};
+        };
+        const port = async () => (await natsPage("/varz")).port;
+        const accountOf = async (cid: number) => {
+          const [connection] = (await natsPage("/connz", `auth=1&cid=${cid}`)).connections ?? [];
+          return connection?.cid === cid ? connection.account ?? "$G" : undefined;
+        };
+        return new PageLogin({ options, system, isSecure, port, accountOf });
       });
       return await startMonitor(options.nats, pages, {
         login,

@@ -1,9 +1,9 @@
 /**
- * Sign-in for the status page, which allows browsing messages and a few admin commands. NATS checks the password and
- * the user's permissions.
+ * Sign-in for the status page, and the relay between a browser and its user's NATS connection. NATS checks the password
+ * and the permissions.
  */
 import type { Options } from "../config/mod.ts";
-import { parseClientJson } from "../protocol/json/client_json.ts";
+import { JSON_LENGTH_MAX } from "../protocol/json/client_json.ts";
 import { connectAsUser, type System, type UserLogin } from "../compose/mod.ts";
 import { sleep } from "../ports/clock.ts";
 import { ADMIN_COMMANDS, type AdminCommand } from "../protocol/administration.ts";
@@ -15,11 +15,20 @@ import { shownJson } from "../protocol/json/message_json.ts";
 import type { Millis } from "../protocol/units.ts";
 import { base64Of } from "../protocol/bytes/bytes.ts";
 import type { HttpRequest, HttpResponse } from "../system/network/http.ts";
-import { PageSessions, SESSION_SECONDS } from "./page_sessions.ts";
+import { UserRefused } from "../protocol/user_messages.ts";
+import { type Asked, messageIn, objectIn, receivedJson, stringsIn } from "./page_requests.ts";
+import { PageWatches } from "./page_watches.ts";
+import { type PageSession, PageSessions, SESSION_SECONDS } from "./page_sessions.ts";
 import { UserCommands } from "./user_commands.ts";
 
 const COOKIE = "nss_session";
+/** The size of a request without a session. */
 const BODY_MAX = 16 * 1024;
+/** The concurrent requests of one user. A browser sends six over HTTP/1.1. */
+const REQUESTS_MAX = 12;
+const STATUS_OF = { denied: 403, invalid: 400, closed: 401, limit: 429 } as const;
+/** These requests change nothing, and are not logged. */
+const READS = /^\$JS\.API\.(STREAM\.(INFO|MSG\.GET)|CONSUMER\.INFO)\.|^\$SYS\.REQ\.SERVER\.PING\.CONNZ$/;
 /** The maximum number of concurrent password checks. Each failed one is delayed. */
 const CHECKS_MAX = 4;
 const AFTER_WRONG: Millis = 1_000;
@@ -44,11 +53,16 @@ interface LoginDependencies {
   readonly isSecure: boolean;
   /** Returns the embedded NATS server's actual port. */
   readonly port: () => Promise<number>;
+  /** Returns the account of a connection to the embedded NATS server. */
+  readonly accountOf: (cid: number) => Promise<string | undefined>;
 }
 
 export class PageLogin {
   readonly #deps: LoginDependencies;
   readonly #sessions: PageSessions;
+  readonly #watches: PageWatches;
+  /** The requests in progress, by user. */
+  readonly #requests = new Map<string, number>();
   #nats: Options["nats"];
   #checks = 0;
   /** Until this time NATS is known to refuse wrong passwords. A server without users would admit anybody. */
@@ -57,6 +71,7 @@ export class PageLogin {
   constructor(deps: LoginDependencies) {
     this.#deps = deps;
     this.#nats = deps.options.nats;
+    this.#watches = new PageWatches(deps.system.clock);
     this.#sessions = new PageSessions(deps.system.clock, deps.system.random);
   }
 
@@ -66,31 +81,93 @@ export class PageLogin {
   }
 
   close(): void {
+    this.#watches.close();
     this.#sessions.close();
   }
 
   /** Handles the sign-in endpoints. Returns `undefined` for any other path. */
   handle(request: HttpRequest): Promise<HttpResponse> | undefined {
-    if (!/^\/streaming\/(login|logout|session|order)$/.test(request.path)) return undefined;
+    if (!/^\/streaming\/(login|logout|session|order|publish|watch)$/.test(request.path)) return undefined;
     return this.#respond(request);
   }
 
   async #respond(request: HttpRequest): Promise<HttpResponse> {
     const id = cookieOf(request);
-    if (request.path === "/streaming/session") return json(200, { user: this.#sessions.find(id)?.user ?? "" });
+    const session = this.#sessions.find(id);
+    if (request.path === "/streaming/session") return json(200, await this.#identityOf(session));
     const refusal = refusalOf(request);
     if (refusal !== undefined) return refusal;
-    const asked = objectIn(await request.text?.(BODY_MAX));
-    if (asked === undefined) return failure(400, "the request is not a JSON object, or is too large");
     if (request.path === "/streaming/logout") {
       this.#sessions.end(id);
       return json(200, {}, this.#cookie("", 0));
     }
-    if (request.path === "/streaming/login") return await this.#login(asked);
-    return await this.#command(id, asked);
+    if (request.path === "/streaming/login") return await this.#login(objectIn(await request.text?.(BODY_MAX)) ?? {});
+    if (session === undefined) return failure(401, "sign in first");
+    try {
+      if (this.#count(session.user, 1) > REQUESTS_MAX) return failure(429, "too many concurrent requests: try again");
+      return await this.#relay(session, request);
+    } catch (error) {
+      if (!(error instanceof UserRefused)) throw error;
+      const who = error.code === "denied" ? `user ${JSON.stringify(session.user)} may not do that: ` : "";
+      return failure(STATUS_OF[error.code], who + error.message);
+    } finally {
+      this.#count(session.user, -1);
+    }
   }
 
-  async #login({ user, password }: Readonly<Record<string, unknown>>): Promise<HttpResponse> {
+  #count(user: string, change: number): number {
+    const count = (this.#requests.get(user) ?? 0) + change;
+    if (count === 0) this.#requests.delete(user);
+    else this.#requests.set(user, count);
+    return count;
+  }
+
+  async #identityOf(session: PageSession | undefined): Promise<{ user: string; account: string | undefined }> {
+    return {
+      user: session?.user ?? "",
+      account: session && await this.#deps.accountOf(session.commands.connection.id),
+    };
+  }
+
+  async #relay(session: PageSession, { path, text }: HttpRequest): Promise<HttpResponse> {
+    const asked = objectIn(await text?.(JSON_LENGTH_MAX));
+    if (asked === undefined) return failure(400, "the request is not a JSON object, or exceeds 1 MiB");
+    if (path === "/streaming/order") return await this.#command(session, asked);
+    if (path === "/streaming/publish") return await this.#publish(session, asked);
+    const { connection } = session.commands;
+    if (asked.id === undefined) {
+      const subjects = stringsIn(asked.subjects, "subjects", 2);
+      const id = await this.#watches.begin(connection, subjects);
+      this.#record(session, `watches ${JSON.stringify(subjects)}`);
+      return json(200, { id });
+    }
+    if (asked.stop !== true) return json(200, this.#watches.take(connection, asked.id));
+    this.#watches.end(connection, asked.id);
+    return json(200, {});
+  }
+
+  async #publish(session: PageSession, asked: Asked): Promise<HttpResponse> {
+    const { commands } = session;
+    const message = messageIn(asked);
+    // The page lists all accounts, and a stream's name means another stream in each.
+    if (asked.account !== undefined && asked.account !== await this.#deps.accountOf(commands.connection.id)) {
+      return failure(409, `user ${JSON.stringify(session.user)} is not in account ${JSON.stringify(asked.account)}`);
+    }
+    const subject = JSON.stringify(message.subject);
+    const replies =
+      await (message.replies === 0 ? commands.connection.publish(message) : commands.request(message, message.replies));
+    if (!READS.test(message.subject)) this.#record(session, `published to ${subject}`);
+    if (!replies) return json(200, { replies: [] });
+    if (replies[0]?.noResponders) return failure(503, `no responders: nobody listens on ${subject}`);
+    if (replies.length === 0) return failure(504, `no reply on ${subject}: the request may still have taken effect`);
+    return json(200, { replies: replies.map(receivedJson) });
+  }
+
+  #record({ user }: PageSession, action: string): void {
+    this.#deps.system.log.notice(`Status page: user ${JSON.stringify(user)} ${action}`);
+  }
+
+  async #login({ user, password }: Asked): Promise<HttpResponse> {
     if (typeof user !== "string" || typeof password !== "string") return failure(400, "user or password is missing");
     if (this.#checks >= CHECKS_MAX) return failure(429, "too many concurrent sign-ins: try again");
     this.#checks++;
@@ -115,7 +192,9 @@ export class PageLogin {
     const { clock, random } = this.#deps.system;
     const nats = this.#nats;
     // A probe with a wrong password is logged as an error, so it is made only if the configuration does not tell.
-    const hasPassword = [nats, ...nats.users].some((each) => each.user === user && each.password !== "");
+    // With `verify_and_map` the certificate selects the user, and NATS ignores the password.
+    const hasPassword = nats.tls?.verifyAndMap !== true &&
+      [nats, ...nats.users].some((each) => each.user === user && each.password !== "");
     if ((hasPassword && this.#deps.options.streaming.natsServer === "") || clock.now() < this.#guardedUntil) {
       return true;
     }
@@ -129,36 +208,24 @@ export class PageLogin {
     const { options: asked, system, port } = this.#deps;
     const isPicked = asked.streaming.natsServer === "" && asked.nats.port < 0;
     const options = isPicked ? { ...asked, nats: { ...asked.nats, port: await port() } } : asked;
-    let commands: UserCommands | undefined;
-    const quiet = () => {};
-    const log = {
-      ...system.log,
-      notice: quiet,
-      warn: quiet,
-      debug: quiet,
-      error: (line: string) => commands?.complained(line),
-    };
-    const bus = await connectAsUser(options, login, { ...system, log });
-    return commands = bus && new UserCommands(bus, options.streaming.clusterId, system);
+    const connection = await connectAsUser(options, login, system);
+    return connection && new UserCommands(connection, options.streaming.clusterId, system);
   }
 
-  async #command(id: string, { order: command, request }: Readonly<Record<string, unknown>>): Promise<HttpResponse> {
-    const session = this.#sessions.find(id);
-    if (session === undefined) return failure(401, "sign in first");
+  async #command(session: PageSession, { order: command, request }: Asked): Promise<HttpResponse> {
     const name = ADMIN_COMMANDS.find((each) => each === command);
     const isOffered = name !== undefined && OFFERED.has(name) && typeof request === "object" && request !== null;
     if (!isOffered) return failure(400, "unknown admin command");
     const response = await session.commands.ask(name, request);
-    if (response === "denied") return failure(403, `user ${JSON.stringify(session.user)} may not do that`);
     if (response === undefined) {
-      return failure(503, "no server replied: the cluster has no leader, or admin commands are disabled");
+      return failure(
+        503,
+        "no reply: there is no leader, admin commands are disabled, or the user may not read one of these subjects",
+      );
     }
     const { what, bytes } = response;
     if (what.error !== undefined) return failure(409, what.error);
-    if (!LOOKS.has(name)) {
-      const text = JSON.stringify(request);
-      this.#deps.system.log.notice(`Status page: user ${JSON.stringify(session.user)} ran ${name} ${text}`);
-    }
+    if (!LOOKS.has(name)) this.#record(session, `ran ${name} ${JSON.stringify(request)}`);
     if (name === "retained.message") return json(200, { ...what, data: base64Of(bytes) });
     if (name !== "channel.messages") return json(200, what);
     return json(200, {
@@ -190,15 +257,6 @@ function refusalOf({ method, header, address = "" }: HttpRequest): HttpResponse 
 function cookieOf({ header }: HttpRequest): string {
   const cookies = (header?.("Cookie") ?? "").split(";").map((each) => each.trim().split("="));
   return cookies.find(([name]) => name === COOKIE)?.[1] ?? "";
-}
-
-function objectIn(text: string | undefined): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = parseClientJson(text ?? "");
-    return typeof value === "object" && value !== null ? value as Record<string, unknown> : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 function failure(status: number, error: string): HttpResponse {

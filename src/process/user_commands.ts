@@ -1,13 +1,13 @@
-/**
- * Sends admin commands for a user of the status page, over that user's NATS connection, so that its permissions apply.
- */
+/** Everything that the status page does for a user goes over that user's NATS connection, so its permissions apply. */
+import type { UserConnection } from "../compose/mod.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { MessageBus } from "../ports/message_bus.ts";
 import type { Random } from "../ports/random.ts";
 import { type AdminCommand, adminSubject, type ReplyHead } from "../protocol/administration.ts";
 import { joined } from "../protocol/bytes/bytes.ts";
 import { Nuid } from "../protocol/nuid.ts";
 import type { Millis } from "../protocol/units.ts";
+import type { UserMessage } from "../protocol/user_messages.ts";
+import { objectIn } from "./page_requests.ts";
 
 /** All parts of a server's reply. */
 export interface CommandReply {
@@ -18,75 +18,96 @@ export interface CommandReply {
 /** Longer than a leader election takes. */
 const TIMEOUT: Millis = 8_000;
 const AGAIN: Millis = 1_000;
+/** No further reply to a request is kept after this many bytes. */
+const REPLY_BYTES_MAX = 4 * 1024 * 1024;
 const LINE_END = 0x0a;
-const encoder = new TextEncoder();
 
+/** The methods reject with UserRefused. */
 export class UserCommands {
-  readonly #bus: MessageBus;
+  readonly connection: UserConnection;
   readonly #clock: Clock;
   readonly #nuid: Nuid;
   readonly #clusterId: string;
-  /** Called when NATS denies this user's publish. */
-  #denied = () => {};
 
   constructor(
-    bus: MessageBus,
+    connection: UserConnection,
     clusterId: string,
     { clock, random }: { readonly clock: Clock; readonly random: Random },
   ) {
-    this.#bus = bus;
+    this.connection = connection;
     this.#clusterId = clusterId;
     this.#clock = clock;
     this.#nuid = new Nuid(random);
   }
 
   get isOpen(): boolean {
-    return this.#bus.connected;
+    return this.connection.isOpen;
   }
 
   close(): Promise<void> {
-    return this.#bus.close();
+    return this.connection.close();
   }
 
-  /** Receives the connection's error lines. */
-  complained(line: string): void {
-    if (/permissions violation/i.test(line)) this.#denied();
+  /** Sends a request once, and returns up to `wanted` replies. */
+  async request(message: UserMessage, wanted: number): Promise<UserMessage[]> {
+    const replies: UserMessage[] = [];
+    const take = (reply: UserMessage) => replies.push(reply) >= wanted || reply.noResponders === true;
+    await this.#exchange(message, TIMEOUT, AGAIN, take);
+    return replies;
   }
 
-  /** Returns "denied" for a permission violation, and `undefined` if no server replies. */
-  async ask(command: AdminCommand, request: object): Promise<CommandReply | "denied" | undefined> {
-    const subject = encoder.encode(adminSubject(this.#clusterId, command));
-    const payload = encoder.encode(JSON.stringify(request));
+  /** Repeats an admin command until a server replies. Returns `undefined` if none does. */
+  async ask(command: AdminCommand, request: object): Promise<CommandReply | undefined> {
+    const subject = adminSubject(this.#clusterId, command);
+    const message = { subject, headers: [], data: new TextEncoder().encode(JSON.stringify(request)) };
     const end = this.#clock.now() + TIMEOUT;
-    while (this.#clock.now() < end) {
-      const response = await this.#askOnce(subject, payload);
-      if (response !== undefined) return response;
+    let reply: CommandReply | undefined;
+    while (reply === undefined && this.#clock.now() < end) {
+      const pieces: Uint8Array[] = [];
+      await this.#exchange(message, AGAIN, TIMEOUT, ({ data }) => {
+        const mark = data.indexOf(LINE_END);
+        const what = objectIn(new TextDecoder().decode(mark < 0 ? data : data.subarray(0, mark)));
+        if (what?.part !== pieces.length) return false;
+        pieces.push(mark < 0 ? new Uint8Array(0) : data.subarray(mark + 1));
+        if (what.more !== true) reply = { what, bytes: joined(pieces) };
+        return reply !== undefined;
+      });
     }
-    return undefined;
+    return reply;
   }
 
-  async #askOnce(subject: Uint8Array, payload: Uint8Array): Promise<CommandReply | "denied" | undefined> {
-    const { promise, resolve } = Promise.withResolvers<CommandReply | "denied" | undefined>();
-    const inbox = `_INBOX.${this.#nuid.next()}`;
-    const pieces: Uint8Array[] = [];
-    const listening = this.#bus.subscribe(inbox, ({ buffer, payloadStart, payloadEnd }) => {
-      const part = buffer.slice(payloadStart, payloadEnd);
-      const mark = part.indexOf(LINE_END);
-      const what = JSON.parse(new TextDecoder().decode(mark < 0 ? part : part.subarray(0, mark)));
-      if (what.part !== pieces.length) return;
-      pieces.push(mark < 0 ? new Uint8Array(0) : part.subarray(mark + 1));
-      if (what.more !== true) resolve({ what, bytes: joined(pieces) });
-    });
-    this.#denied = () => resolve("denied");
-    const cancel = this.#clock.wakeAt(this.#clock.now() + AGAIN, () => pieces.length === 0 && resolve(undefined));
-    const giveUp = this.#clock.wakeAt(this.#clock.now() + TIMEOUT, () => resolve(undefined));
-    this.#bus.publishRequest(subject, encoder.encode(inbox), payload);
+  /** Passes replies to `take` until it returns `true`. Waits `first` for the first reply, and `rest` for all others. */
+  async #exchange(
+    message: UserMessage,
+    first: Millis,
+    rest: Millis,
+    take: (reply: UserMessage) => boolean,
+  ): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const endAfter = (wait: Millis) => this.#clock.wakeAt(this.#clock.now() + wait, resolve);
+    const reply = `_INBOX.${this.#nuid.next()}`;
+    let cancel = () => {};
+    let bytes = 0;
+    let isDone = false;
+    // Nothing is sent for a user who may not receive the reply.
+    const unsubscribe = await this.connection.subscribe(reply, (read) => {
+      if (isDone) return;
+      const received = read();
+      if (bytes === 0 && received.data.length > 0) {
+        cancel();
+        cancel = endAfter(rest);
+      }
+      bytes += received.data.length;
+      isDone = take(received) || bytes > REPLY_BYTES_MAX;
+      if (isDone) resolve();
+    }, () => resolve());
     try {
-      return await promise;
+      cancel = endAfter(first);
+      await this.connection.publish({ ...message, reply });
+      await promise;
     } finally {
       cancel();
-      giveUp();
-      listening.unsubscribe();
+      unsubscribe();
     }
   }
 }

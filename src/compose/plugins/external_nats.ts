@@ -5,9 +5,11 @@ import {
   type ClientBusOptions,
   type ClientTls,
   connectBus,
+  connectClient,
   NatsFailed,
   redactedUrl,
   serverUrls,
+  UserConnection,
 } from "../../nats/client/mod.ts";
 import { unusedNatsServer } from "../../nats/embedded/mod.ts";
 import { hostPort } from "../../protocol/addresses.ts";
@@ -56,6 +58,18 @@ export async function connectBeside(options: Options, role: string, system: Syst
   const name = `_NSS-${options.streaming.clusterId}-${role}`;
   return await open({ ...besideOptions(options, system), name }, system);
 }
+
+/** As {@link connectBeside}, on behalf of a person. */
+export async function connectUserBeside(options: Options, role: string, system: System): Promise<UserConnection> {
+  const client = { ...besideOptions(options, system), name: `_NSS-${options.streaming.clusterId}-${role}` };
+  try {
+    return new UserConnection(await connectClient(client, system));
+  } catch (error) {
+    throw error instanceof NatsFailed ? new StartFailed(error.message, 1, { cause: error }) : error;
+  }
+}
+
+export type { UserConnection };
 
 /** Returns the URLs that {@link connectBeside} dials, without credentials. */
 export function placeBeside(options: Options, system: System): string {

@@ -19,6 +19,7 @@ export async function connectClient(options: ClientBusOptions, ports: ClientBusP
     clock: ports.clock,
     plane: new DataPlane(),
     ...(link.tls === undefined ? {} : { tls: link.tls }),
+    isInfoFirst: options.isInfoFirst,
     maxPending: options.maxPending ?? MAX_PENDING,
     onBatchEnd() {},
     onFailure() {},

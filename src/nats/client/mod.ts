@@ -10,3 +10,4 @@ export type { NatsConnection } from "./library.ts";
 export { type ClientBusOptions, keyAuthentication } from "./client_bus_options.ts";
 export { redactedUrl, serverUrls } from "./server_url.ts";
 export type { ClientTls } from "./tls_options.ts";
+export { UserConnection } from "./user_connection.ts";

@@ -12,7 +12,7 @@ import { byteFilter } from "../../protocol/subjects/subject_filter.ts";
 import { hasWildcard, matches } from "../../protocol/subjects/subjects.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import type { Channel } from "../../streaming/mod.ts";
-import { findChannel } from "./channels.ts";
+import { findChannel, sequenceAt } from "./channels.ts";
 import type { AdminDependencies } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import type { Result } from "./handlers.ts";
@@ -42,6 +42,8 @@ interface Found {
   readonly rows: readonly Row[];
   /** `older`: where the next page begins. `partial`: the search timed out. `total`: matching subjects. */
   readonly summary: {
+    /** The newest sequence that the request covers. */
+    readonly to?: Sequence;
     readonly older?: Sequence;
     readonly partial?: true;
     readonly total?: number;
@@ -68,13 +70,21 @@ export async function browse(deps: AdminDependencies, request: AdminRequest): Pr
   const pacer = new Pacer(deps.clock);
   const nameOf = NAMINGS.get(view);
   const index = channel.stream?.index;
+  const subjects = new StoredSubjects(channel);
   let found: Found;
   if (view === "messages") {
-    const to = Math.min(request.wholeIfAny("to") ?? Infinity, channel.last);
+    const { sequence_at: later = Infinity } = await sequenceAt(deps, channel, request);
+    const to = Math.min(request.wholeIfAny("to") ?? Infinity, later - 1, channel.last);
     const filter = optional("filter") || ">";
-    found = index === undefined
-      ? newestOfChannel(deps, channel, filter, to)
-      : await newestOfIndex(index, filter, to, pacer);
+    const newest = async (to: Sequence, most: number) =>
+      index === undefined
+        ? newestOfChannel(deps, channel, filter, to, most)
+        : await newestOfIndex(index, filter, to, most, pacer);
+    const text = optional("text");
+    const { rows, summary } = text === ""
+      ? await newest(to, ROWS)
+      : await newestMatches(newest, payloadTest(deps, channel, text, subjects), to, pacer);
+    found = { rows, summary: { ...summary, to } };
   } else if (nameOf === undefined || index === undefined) {
     throw new BadAdminRequest(
       `channel ${JSON.stringify(channel.name)} has no view ${JSON.stringify(view)}; use "messages"`,
@@ -83,31 +93,82 @@ export async function browse(deps: AdminDependencies, request: AdminRequest): Pr
     const after = request.has("after") ? nameOf(request.text("after")) ?? "" : undefined;
     found = await subjectsAfter(index, nameOf, optional("filter"), after, pacer);
   }
-  return await readRows(deps, channel, found, pacer);
+  return await readRows(deps, channel, found, subjects, pacer);
 }
 
-function newestOfChannel({ recorder }: AdminDependencies, channel: Channel, filter: string, to: Sequence): Found {
+/** The newest candidates that pass `isMatch`. At least one is examined, so a search that is continued makes progress. */
+async function newestMatches(
+  candidates: (to: Sequence, most: number) => Promise<Found>,
+  isMatch: (sequence: Sequence) => Promise<boolean>,
+  to: Sequence,
+  pacer: Pacer,
+): Promise<Found> {
+  const rows: Row[] = [];
+  for (let next: Sequence | undefined = to; next !== undefined;) {
+    const batch: Found = await candidates(next, BATCH);
+    for (const row of batch.rows) {
+      if (rows.length === ROWS) return { rows, summary: { older: row.sequence } };
+      if (await isMatch(row.sequence)) rows.push(row);
+      if (pacer.hasTimedOut) return { rows, summary: { older: row.sequence - 1, partial: true } };
+      await pacer.yieldIfDue();
+    }
+    if (batch.summary.partial) return { rows, summary: batch.summary };
+    next = batch.summary.older;
+  }
+  return { rows, summary: {} };
+}
+
+/** That a message does not match also tells of its payload, so deny lists apply to every message that is examined. */
+function payloadTest(
+  { reader }: AdminDependencies,
+  channel: Channel,
+  text: string,
+  subjects: StoredSubjects,
+): (sequence: Sequence) => Promise<boolean> {
+  const wanted = Buffer.from(text);
+  const hasText = ({ buffer, byteOffset, length }: Uint8Array) =>
+    Buffer.from(buffer, byteOffset, length).includes(wanted);
+  return async (sequence) => {
+    let isMatch = false;
+    await reader.read(channel.name, sequence, sequence, 1, (stored, buffer, start, end) => {
+      if (stored !== sequence) return false;
+      subjects.add(buffer, start, end);
+      const { data, headers } = MsgWithHeaders.decode(buffer, start, end);
+      isMatch = hasText(data) || hasText(headers);
+      return false;
+    });
+    return isMatch;
+  };
+}
+
+function newestOfChannel(
+  { recorder }: AdminDependencies,
+  channel: Channel,
+  filter: string,
+  to: Sequence,
+  most: number,
+): Found {
   const { name, stream } = channel;
   const first = Math.max(recorder.channels.get(name)?.messages.first ?? 0, channel.expiredBefore, 1);
   const sequences: Sequence[] = [];
-  for (let at = matches(filter, name) ? to : 0; at >= first && sequences.length <= ROWS; at--) {
+  for (let at = matches(filter, name) ? to : 0; at >= first && sequences.length <= most; at--) {
     if (stream === undefined || stream.contents.retains(at)) sequences.push(at);
   }
-  return pageOfSequences(sequences);
+  return pageOfSequences(sequences, most);
 }
 
-async function newestOfIndex(index: Index, filter: string, to: Sequence, pacer: Pacer): Promise<Found> {
+async function newestOfIndex(index: Index, filter: string, to: Sequence, most: number, pacer: Pacer): Promise<Found> {
   const sequences: Sequence[] = [];
   if (!hasWildcard(filter)) {
     const subject = index.subject(filter);
-    for (let at = subject?.lastUpTo(to) ?? 0; at > 0 && sequences.length <= ROWS; at = subject!.lastUpTo(at - 1)) {
+    for (let at = subject?.lastUpTo(to) ?? 0; at > 0 && sequences.length <= most; at = subject!.lastUpTo(at - 1)) {
       sequences.push(at);
     }
-    return pageOfSequences(sequences);
+    return pageOfSequences(sequences, most);
   }
   const isWanted = byteFilter(filter);
   // The index iterates forwards only, so the search moves a window backwards.
-  for (let high = to; index.first > 0 && high >= index.first && sequences.length <= ROWS; high -= BATCH) {
+  for (let high = to; index.first > 0 && high >= index.first && sequences.length <= most; high -= BATCH) {
     if (pacer.hasTimedOut) {
       return { rows: sequences.map((sequence) => ({ sequence })), summary: { older: high, partial: true } };
     }
@@ -116,17 +177,17 @@ async function newestOfIndex(index: Index, filter: string, to: Sequence, pacer: 
       if (sequence <= high && isWanted(subject.bytes)) window.push(sequence);
       return sequence < high;
     });
-    sequences.push(...window.slice(-ROWS - 1).reverse());
+    sequences.push(...window.slice(-most - 1).reverse());
     await pacer.yieldIfDue();
   }
-  return pageOfSequences(sequences);
+  return pageOfSequences(sequences, most);
 }
 
 /** `sequences`: descending, with at least one more than a page if there is a next page. */
-function pageOfSequences(sequences: readonly Sequence[]): Found {
-  const older = sequences[ROWS];
+function pageOfSequences(sequences: readonly Sequence[], most: number): Found {
+  const older = sequences[most];
   return {
-    rows: sequences.slice(0, ROWS).map((sequence) => ({ sequence })),
+    rows: sequences.slice(0, most).map((sequence) => ({ sequence })),
     summary: older === undefined ? {} : { older },
   };
 }
@@ -166,11 +227,16 @@ async function subjectsAfter(
 }
 
 /** Encodes the rows' messages with truncated payloads. `sizes` has the full sizes. Messages removed meanwhile are left out. */
-async function readRows({ reader }: AdminDependencies, channel: Channel, found: Found, pacer: Pacer): Promise<Result> {
+async function readRows(
+  { reader }: AdminDependencies,
+  channel: Channel,
+  found: Found,
+  subjects: StoredSubjects,
+  pacer: Pacer,
+): Promise<Result> {
   const pieces: Uint8Array[] = [];
   const sizes: number[] = [];
   const counts: number[] = [];
-  const subjects = new StoredSubjects(channel);
   for (const { sequence, count } of found.rows) {
     await reader.read(channel.name, sequence, sequence, 1, (stored, buffer, start, end) => {
       if (stored !== sequence || (channel.stream !== undefined && !channel.stream.contents.retains(sequence))) {

@@ -96,7 +96,7 @@ function viewOf({ recorder }: AdminDependencies, channel: Channel): ChannelView 
 }
 
 /** Finds the first message that is not older than the request's `age` in seconds, or than its `time`. */
-async function sequenceAt(
+export async function sequenceAt(
   { recorder, clock }: AdminDependencies,
   channel: Channel,
   request: AdminRequest,

@@ -32,7 +32,10 @@ export function deadLetterCommands(deps: AdminDependencies): AdminHandlers {
   };
 }
 
-/** Returns the number of requeued messages and the next sequence, which exceeds `up_to` when none are left. */
+/**
+ * Requeues the letters up to `up_to`, or the one at `sequence`. Returns their number and the next sequence, which
+ * exceeds the requested one when none are left.
+ */
 async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<Result> {
   const channel = findChannel(deps, request);
   if ("kind" in channel) return channel;
@@ -42,11 +45,16 @@ async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<
       `node ${JSON.stringify(outdated)} is of an earlier release, which knows no dead letters: replace it`,
     );
   }
-  const upTo = Math.min(request.whole("up_to", 1), channel.last);
-  const letters = await lettersOf(deps, channel, upTo);
+  const only = request.has("sequence") ? request.whole("sequence", 1) : undefined;
+  const upTo = Math.min(only ?? request.whole("up_to", 1), channel.last);
+  const letters = await lettersOf(deps, channel, isIndexed(channel) ? only ?? 1 : 1, upTo);
   if ("kind" in letters) return letters;
   const [first] = letters;
   if (first === undefined) return { kind: "done", what: { requeued: 0, next: upTo + 1 } };
+  // Without an index, removing a letter removes all older ones.
+  if (only !== undefined && first.sequence !== only) {
+    return refused(`the letters of ${JSON.stringify(channel.name)} go back in order: requeue ${first.sequence} first`);
+  }
   const problem = refusalDuringRebuild(deps.machine.state.channels.get(first.to));
   if (problem !== undefined) return refused(problem);
   const refusal = hasIndex(deps, channel.name, first.to)
@@ -64,6 +72,7 @@ async function requeue(deps: AdminDependencies, request: AdminRequest): Promise<
 async function lettersOf(
   deps: AdminDependencies,
   channel: Channel,
+  from: Sequence,
   upTo: Sequence,
 ): Promise<readonly Returning[] | Refusal> {
   let problem = refusalDuringRebuild(channel);
@@ -72,7 +81,7 @@ async function lettersOf(
     deps.recorder.channels.get(channel.name)?.messages.first ?? 0,
     channel.expiredBefore,
     channel.stream?.contents.first ?? 0,
-    1,
+    from,
   );
   const letters: Returning[] = [];
   if (first > upTo) return letters;

@@ -19,6 +19,8 @@ import type { MemoryBudget } from "../../protocol/memory_budget.ts";
 /** The input of all monitoring pages. */
 export interface Monitored {
   readonly clusterId: string;
+  /** The configured name of the NATS cluster, or of a standalone server. */
+  readonly name?: string;
   readonly serverId: string;
   /** The Go server's version that this one is compatible with. */
   readonly version: string;

@@ -5,3 +5,4 @@ export { NATS_PAGES } from "./nats_metrics.ts";
 export { errorPage, STREAMING_LISTS, streamingPage } from "./pages.ts";
 export { statusPage } from "./status.ts";
 export { statusFile } from "./status_files.ts";
+export { History } from "./history.ts";

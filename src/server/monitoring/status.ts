@@ -40,19 +40,21 @@ export async function statusPage(query: URLSearchParams, server: Monitored, memo
     sort: text("sort"),
     channel: text("channel"),
     client: text("client"),
+    consumer: text("consumer"),
     state: text("state"),
     protocol: text("protocol"),
     offset,
     limit: query.get("limit") === null ? ROWS : Math.min(limit, ROWS_MAX),
   };
   const pauses = new Pauses(memory.times.clock);
-  const summary = summarize(server);
+  const summary = await summarize(server, pauses);
   if (pauses.isDue) await pauses.pause();
   const list = text("list") === "default" ? defaultList(server, summary) : text("list");
   const { channel } = listQuery;
   const about = channel === "" ? undefined : await channelRow(server, channel, rateOf, memory.times);
   const stream = streamDetails(server, text("stream"), rateOf);
   const page = await listPage(server, list, { ...listQuery, stream: text("stream") }, rateOf, memory.times);
+  if (pauses.isDue) await pauses.pause();
   const connections = list === "connections" ? page : connectionRows(server, { ...listQuery, sort: "", limit: 1 });
   const leaves = leafRows(server, { ...listQuery, search: "", limit: 1 }).total || undefined;
   const tabs = { ...summary.tabs, connections: connections?.total, leaves, ...mqttTabs(server) };
@@ -88,6 +90,8 @@ async function listPage(
     }
     case "connections":
       return connectionRows(server, query);
+    case "live":
+      return undefined;
     case "leaves":
       return leafRows(server, query);
     case "sessions":
@@ -117,6 +121,8 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
   }
   const findings = [...reportedProblems({ ...server, startupProblems: [] }), ...summary.findings];
   return {
+    name: server.name || server.clusterId,
+    account: server.account,
     cluster_id: server.clusterId,
     server_id: server.serverId,
     version: server.version,
@@ -133,6 +139,7 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
     // Followers deliver nothing.
     ...(server.leader === "elsewhere" ? {} : { out_rate: rateOf(SENT) }),
     leader: server.leader,
+    lag: summary.lag,
     msgs: summary.msgs,
     bytes: summary.bytes,
     /** The disk with the least free space; absent without a file store. */

@@ -74,7 +74,12 @@ export function streamRows(server: Monitored, kind: StreamKind, query: ListQuery
     newest: ({ lastTimestamp }) => millisOf(lastTimestamp) ?? 0,
     consumers: ({ consumers }) => consumers.size,
   };
-  const compare = highestFirst(measureOf(measures, query.sort), (a, b) => byBytes(nameOf(a), nameOf(b)));
+  // The server's own streams come last.
+  const rank = (channel: StreamChannel) => Number(configOf(channel).name.startsWith("$"));
+  const compare = highestFirst(
+    measureOf(measures, query.sort),
+    (a, b) => rank(a) - rank(b) || byBytes(nameOf(a), nameOf(b)),
+  );
   const rows = sortedPage(found, compare, query).map((channel) => rowOf(server, channel, rateOf, LISTED_MAX));
   return { total: found.length, rows };
 }

@@ -1,8 +1,9 @@
 /** The status page's totals and its headline. */
 import type { Finding, FindingCode } from "../../protocol/monitoring/diagnosis.ts";
+import type { Pauses } from "../../ports/time_slices.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { isIndexed } from "../../streaming/mod.ts";
-import { conditionNameOf } from "../../streaming/inspection.ts";
+import { conditionNameOf, undeliveredTo } from "../../streaming/inspection.ts";
 import { isAcknowledging, isUncollected, needsAttention } from "./consumer_diagnosis.ts";
 import { type Health, healthOf } from "./health.ts";
 import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
@@ -15,6 +16,8 @@ export interface Summary {
   /** Streams count with the size that `STREAM.INFO` reports. */
   msgs: number;
   bytes: number;
+  /** The lag of the slowest consumer or subscription. */
+  lag: number;
   /** Rows by tab. Channels and subscriptions are those that STAN clients can use; `stream_channels` are also streams. */
   readonly tabs: Record<
     StreamKind | "consumers" | "channels" | "subscriptions" | "clients" | "stream_channels",
@@ -31,10 +34,10 @@ export interface Summary {
   readonly findings: Finding[];
 }
 
-export function summarize(server: Monitored): Summary {
+export async function summarize(server: Monitored, pauses: Pauses): Promise<Summary> {
   const { streaming, stores, jetstream, leader, now } = server;
   const summary: Summary = {
-    ...{ msgs: 0, bytes: 0, unattended: 0, exhausted: 0 },
+    ...{ msgs: 0, bytes: 0, lag: 0, unattended: 0, exhausted: 0 },
     hasCopies: false,
     findings: [
       ...diagnoseNodes(server),
@@ -62,6 +65,10 @@ export function summarize(server: Monitored): Summary {
       for (const finding of diagnoseStream(server, channel)) summary.findings.push(finding);
     }
     for (const subscription of channel.subscriptions.values()) {
+      if (pauses.isDue) await pauses.pause();
+      // Other work runs during a pause, and may delete either.
+      if (streaming.channels.get(channel.name)?.subscriptions.get(subscription.id) !== subscription) continue;
+      summary.lag = Math.max(summary.lag, undeliveredTo(subscription, log?.first ?? 0) + subscription.pending.size);
       const { consumer } = subscription;
       const tab = consumer === undefined ? "subscriptions" : "consumers";
       summary.tabs[tab]++;
@@ -73,6 +80,7 @@ export function summarize(server: Monitored): Summary {
       if (isHeldUp || needsAttention(server, subscription, state)) summary.stalled[tab]++;
       else if (state === "unasked" && !isAcknowledging(server, subscription)) summary.unattended++;
     }
+    if (pauses.isDue) await pauses.pause();
   }
   return summary;
 }

@@ -11,6 +11,8 @@ export interface SubscriptionFilter {
   readonly state: string;
   /** A substring of the name of the channel, stream, client, durable, group or consumer. */
   readonly search: string;
+  /** The name of a consumer. */
+  readonly consumer?: string;
   /** `stan` or `jetstream`. */
   readonly protocol?: string;
 }
@@ -39,6 +41,7 @@ export function findSubscriptions(server: Monitored, filter: SubscriptionFilter)
     const first = server.stores.get(name)?.messages.first ?? 0;
     for (const subscription of channels.get(name)?.subscriptions.values() ?? []) {
       if (filter.protocol === (subscription.consumer === undefined ? "jetstream" : "stan")) continue;
+      if (filter.consumer && subscription.consumer?.name !== filter.consumer) continue;
       if (filter.client !== "" && ownerOf(subscription) !== filter.client) continue;
       if (search !== "" && !searchText(subscription).includes(search)) continue;
       const state = conditionNameOf(subscription, first, server.leader);

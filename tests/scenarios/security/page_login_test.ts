@@ -92,7 +92,8 @@ scenario("only users can sign in, other sites cannot, and NATS permissions apply
 
   const app = await login("app", "a");
   const denied = await order("channel.messages", { channel: "orders", from: 1, to: 1 }, app.cookie);
-  assert.deepEqual([denied.status, denied.json], [403, { error: 'user "app" may not do that' }]);
+  assert.equal(denied.status, 403);
+  assert.match(denied.json.error, /^user "app" may not do that: .*"_STAN.admin.test-cluster.channel.messages"/);
   await post(base, "logout", { headers: { Cookie: cookie.split(";")[0]! } });
   assert.equal((await order("channel.info", { channel: "orders" })).status, 401);
 });
