@@ -101,6 +101,8 @@ export interface Nats {
   readonly routeUrl?: string;
   /** Where browsers connect, if they can. */
   readonly webSocketUrl?: string;
+  /** Where leaf nodes connect. */
+  readonly leafUrl?: string;
   /** Where MQTT clients connect, if they can. */
   readonly mqttUrl?: string;
   readonly mqtt?: MqttHost;

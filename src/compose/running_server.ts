@@ -41,6 +41,8 @@ export interface RunningServer {
   readonly routeUrl: string;
   /** Where browsers connect, e.g. `wss://0.0.0.0:443`; empty when they cannot. */
   readonly webSocketUrl: string;
+  /** Where leaf nodes connect; empty when they cannot. */
+  readonly leafUrl?: string;
   /** Where MQTT clients connect, e.g. `mqtt://0.0.0.0:1883`; empty when they cannot. */
   readonly mqttUrl: string;
   /** Where the monitoring pages are; empty when they are not served. */

@@ -72,6 +72,10 @@ class Serving implements RunningServer {
     return this.#streaming.lifecycle.nats?.webSocketUrl ?? "";
   }
 
+  get leafUrl(): string {
+    return this.#streaming.lifecycle.nats?.leafUrl ?? "";
+  }
+
   get mqttUrl(): string {
     return this.#streaming.lifecycle.nats?.mqttUrl ?? "";
   }

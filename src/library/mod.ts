@@ -3,5 +3,6 @@
  * Knows the options and their checks, and how a process sets up log, system and monitoring for a server.
  * Must not know what the server does, and must not touch the process: no signals, no exit.
  */
-export { type ServerExtras, ServerFailed, startServer, type StreamingServer } from "./start_server.ts";
+export { type ServerExtras, ServerFailed, startServer } from "./start_server.ts";
 export type * from "./server_flags.ts";
+export type * from "./server_types.ts";

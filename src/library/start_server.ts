@@ -15,34 +15,13 @@ import { type Registry, type RunningServer, serve, STORES } from "../compose/mod
 import { builtIns } from "../compose/built_ins.ts";
 import { environment, pemChecks, readText } from "../system/mod.ts";
 import { argumentsOf } from "./flag_arguments.ts";
-import type { ServerFlags } from "./server_flags.ts";
+import { configurationText } from "./configuration_text.ts";
+import type { ConsoleLog, ServerOptions, ServerSettings, StreamingServer } from "./server_types.ts";
 
 /** Settings that have no flag. */
-export interface ServerExtras {
+export interface ServerExtras extends ServerSettings {
   /** The available plugins: `builtIns().add("store", "MINE", plugin)` for `{ store: "mine" }`. */
   readonly plugins?: Registry;
-  /** Receives the log. Without it nothing is logged, unless `log`, `syslog` or `remote_syslog` is set. */
-  readonly logger?: Log;
-}
-
-/** A server in this program. */
-export interface StreamingServer extends AsyncDisposable {
-  /** The client URL, with the actual port. With external NATS servers, their URLs. */
-  readonly url: string;
-  /** Where other NATS servers connect; empty when they cannot. */
-  readonly routeUrl: string;
-  /** Where MQTT clients connect, such as `mqtt://127.0.0.1:1883`; empty without an MQTT port. */
-  readonly mqttUrl: string;
-  /** Where the monitoring pages are; empty without `http_port` or `https_port`. */
-  readonly monitorUrl: string;
-  readonly serverId: string;
-  /**
-   * Resolves when the server has been stopped. Rejects with {@link ServerFailed} if it has stopped after a fatal
-   * error; unhandled, that ends the program.
-   */
-  readonly ended: Promise<void>;
-  /** Resolves when everything is stored and closed. Idempotent. */
-  stop(): Promise<void>;
 }
 
 /** A running server has failed, e.g. because another one took over its store. */
@@ -57,7 +36,7 @@ export class ServerFailed extends Error {
  * Starts a server with the flags of the command line. Rejects with StartFailed, StoreFailed or NetworkFailed, and leaves
  * nothing behind then.
  */
-export async function startServer(flags: ServerFlags = {}, extras: ServerExtras = {}): Promise<StreamingServer> {
+export async function startServer(flags: ServerOptions = {}, extras: ServerExtras = {}): Promise<StreamingServer> {
   const registry = extras.plugins ?? builtIns();
   const { options, warnings } = optionsOf(flags, registry);
   const log = await openLog(options, extras.logger);
@@ -101,16 +80,23 @@ class InProgram implements StreamingServer {
   }
 
   get url(): string {
-    // A wildcard listen address is dialed as the loopback address.
-    return this.#server.url.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, "//127.0.0.1:");
+    return dialable(this.#server.url);
   }
 
   get routeUrl(): string {
-    return this.#server.routeUrl;
+    return dialable(this.#server.routeUrl);
   }
 
   get mqttUrl(): string {
-    return this.#server.mqttUrl;
+    return dialable(this.#server.mqttUrl);
+  }
+
+  get webSocketUrl(): string {
+    return dialable(this.#server.webSocketUrl);
+  }
+
+  get leafUrl(): string {
+    return dialable(this.#server.leafUrl);
   }
 
   get monitorUrl(): string {
@@ -131,12 +117,32 @@ class InProgram implements StreamingServer {
   }
 }
 
+/** A wildcard listen address is dialed as the loopback address. */
+function dialable(url = ""): string {
+  return url.replace(/\/\/(?:0\.0\.0\.0|\[::\]|):(?=\d+$)/, "//127.0.0.1:");
+}
+
+/** The file name under which `configuration` is read. Its includes are relative to the working directory. */
+const IN_CODE = "<configuration>";
+
 /** Parses and checks the flags as the command line does. */
-function optionsOf(flags: ServerFlags, registry: Registry): { options: Options; warnings: readonly string[] } {
+function optionsOf(
+  { configuration, ...flags }: ServerOptions,
+  registry: Registry,
+): { options: Options; warnings: readonly string[] } {
   const stores = storeTypes(registry);
   // A program that was written for 1.5.0 or earlier may pass a registry without this kind.
   const config = (registry.list("config").includes("files") ? registry : builtIns()).get("config", "files");
-  const parsed = config.read(argumentsOf(flags), { read: readText, env: environment, ...pemChecks, stores });
+  const args = argumentsOf(flags);
+  const text = configuration === undefined ? undefined : configurationText(configuration);
+  if (text !== undefined) {
+    if (flags.config || flags.c) {
+      throw new StartFailed('give "config" or "configuration", not both: text can include a file');
+    }
+    args.push(`-c=${IN_CODE}`);
+  }
+  const read = (path: string) => path === IN_CODE && text !== undefined ? text : readText(path);
+  const parsed = config.read(args, { read, env: environment, ...pemChecks, stores });
   if (parsed.kind !== "run") {
     const refusal = parsed.kind === "exit" ? parsed.stderr || parsed.stdout : "";
     throw new StartFailed(withRemedy(refusal.trim(), defaultOptions()));
@@ -167,7 +173,7 @@ interface Logs {
   close(): Promise<void>;
 }
 
-async function openLog(options: Options, logger: Log | undefined): Promise<Logs> {
+async function openLog(options: Options, logger: Log | ConsoleLog | undefined): Promise<Logs> {
   const { nats } = options;
   if (logger === undefined && (nats.logFile !== "" || syslogTarget(nats) !== undefined)) {
     return await openServerLog(options).catch((cause: unknown) => {
@@ -175,7 +181,23 @@ async function openLog(options: Options, logger: Log | undefined): Promise<Logs>
     });
   }
   const log = logger ?? silentLog;
-  return { streaming: log, nats: log, close: () => Promise.resolve() };
+  const logOf = (levels: Levels) => "notice" in log ? log : consoleLog(log, levels);
+  return { streaming: logOf(options.streaming), nats: logOf(nats), close: () => Promise.resolve() };
+}
+
+type Levels = Readonly<Record<"debug" | "trace", boolean>>;
+
+function consoleLog(target: ConsoleLog, { debug, trace }: Levels): Log {
+  return {
+    fatal: (text) => target.error(`[FTL] ${text}`),
+    error: (text) => target.error(`[ERR] ${text}`),
+    warn: (text) => target.warn(`[WRN] ${text}`),
+    notice: (text) => target.info(`[INF] ${text}`),
+    debug: (text) => debug && target.debug(`[DBG] ${text}`),
+    trace: (text) => trace && target.debug(`[TRC] ${text}`),
+    debugging: debug,
+    tracing: trace,
+  };
 }
 
 const remedies: readonly [refusal: RegExp, remedy: (options: Options) => string][] = [
@@ -198,7 +220,7 @@ const remedies: readonly [refusal: RegExp, remedy: (options: Options) => string]
     /cipher not supported$/,
     ({ streaming }) => `"encryption_cipher" is "${streaming.encryptionCipher}"; give AES or CHACHA`,
   ],
-  [/out of range/, () => "give a port between 1 and 65535, or 0 for a free one"],
+  [/(?<!wrong type or is |index )out of range/, () => "give a port between 1 and 65535, or 0 for a free one"],
   [/address already in use/, () => "give another port, or 0 for a free one"],
 ];
 

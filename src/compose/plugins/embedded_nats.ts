@@ -71,11 +71,13 @@ export const embeddedNats: BusPlugin = {
     }
     const streaming = new StreamingLogin(server, options, system);
     const { address: routes } = server.routes;
+    const { address: leaves } = server.leaves;
     const buses: MessageBus[] = [];
     return {
       url: server.url,
       ...(routes === undefined ? {} : { routeUrl: `nats://${hostPort(routes.host, routes.port)}` }),
       ...(server.webSocketUrl === "" ? {} : { webSocketUrl: server.webSocketUrl }),
+      ...(leaves && { leafUrl: `nats://${hostPort(leaves.host, leaves.port)}` }),
       ...(server.mqtt && { mqtt: server.mqtt, mqttUrl: server.mqtt.url }),
       announce() {
         server.leaves.announce();
