@@ -26,6 +26,7 @@ export const LONG_FILES: readonly string[] = [
   "tests/interop/nats/nats_splits_test.ts",
   "tests/interop/nats/super_cluster_test.ts",
   "tests/interop/status_page_browser_test.ts",
+  "tests/interop/status_page_tasks_test.ts",
   "tests/scenarios/accounts/cluster_test.ts",
   "tests/scenarios/accounts/operator_test.ts",
   "tests/scenarios/bad_input_test.ts",

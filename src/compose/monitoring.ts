@@ -221,6 +221,7 @@ export class Monitoring {
       // A standby has not read the store, so it does not know the store's cluster id.
       clusterId: server === undefined ? "" : streaming.clusterId,
       name: this.#options.nats.cluster.name || (isClustered ? "" : this.#options.nats.serverName),
+      systemAccount: this.#options.nats.systemAccount || "$SYS",
       serverId,
       version: VERSION,
       release: RELEASE,

@@ -21,7 +21,6 @@ import { PageWatches } from "./page_watches.ts";
 import { type PageSession, PageSessions, SESSION_SECONDS } from "./page_sessions.ts";
 import { UserCommands } from "./user_commands.ts";
 
-const COOKIE = "nss_session";
 /** The size of a request without a session. */
 const BODY_MAX = 16 * 1024;
 /** The concurrent requests of one user. A browser sends six over HTTP/1.1. */
@@ -99,9 +98,9 @@ export class PageLogin {
     if (refusal !== undefined) return refusal;
     if (request.path === "/streaming/logout") {
       this.#sessions.end(id);
-      return json(200, {}, this.#cookie("", 0));
+      return json(200, {}, this.#cookie(request, "", 0));
     }
-    if (request.path === "/streaming/login") return await this.#login(objectIn(await request.text?.(BODY_MAX)) ?? {});
+    if (request.path === "/streaming/login") return await this.#login(request);
     if (session === undefined) return failure(401, "sign in first");
     try {
       if (this.#count(session.user, 1) > REQUESTS_MAX) return failure(429, "too many concurrent requests: try again");
@@ -167,7 +166,8 @@ export class PageLogin {
     this.#deps.system.log.notice(`Status page: user ${JSON.stringify(user)} ${action}`);
   }
 
-  async #login({ user, password }: Asked): Promise<HttpResponse> {
+  async #login(request: HttpRequest): Promise<HttpResponse> {
+    const { user, password } = objectIn(await request.text?.(BODY_MAX)) ?? {};
     if (typeof user !== "string" || typeof password !== "string") return failure(400, "user or password is missing");
     if (this.#checks >= CHECKS_MAX) return failure(429, "too many concurrent sign-ins: try again");
     this.#checks++;
@@ -179,7 +179,7 @@ export class PageLogin {
         return failure(401, "user or password is wrong");
       }
       this.#deps.system.log.notice(`Status page: user ${JSON.stringify(user)} has signed in`);
-      return json(200, { user }, this.#cookie(this.#sessions.begin({ user, commands }), SESSION_SECONDS));
+      return json(200, { user }, this.#cookie(request, this.#sessions.begin({ user, commands }), SESSION_SECONDS));
     } catch (error) {
       if (!(error instanceof StartFailed)) throw error;
       return failure(503, error.message);
@@ -234,9 +234,11 @@ export class PageLogin {
     });
   }
 
-  #cookie(id: string, seconds: number): Readonly<Record<string, string>> {
+  #cookie(request: HttpRequest, id: string, seconds: number): Readonly<Record<string, string>> {
     const secure = this.#deps.isSecure ? "; Secure" : "";
-    return { "Set-Cookie": `${COOKIE}=${id}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}` };
+    return {
+      "Set-Cookie": `${cookieName(request)}=${id}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`,
+    };
   }
 }
 
@@ -254,9 +256,14 @@ function refusalOf({ method, header, address = "" }: HttpRequest): HttpResponse 
   return isJson ? undefined : failure(415, "only JSON is accepted");
 }
 
-function cookieOf({ header }: HttpRequest): string {
-  const cookies = (header?.("Cookie") ?? "").split(";").map((each) => each.trim().split("="));
-  return cookies.find(([name]) => name === COOKIE)?.[1] ?? "";
+/** A browser shares cookies among the ports of a host, where several nodes may run. */
+function cookieName({ address = "" }: HttpRequest): string {
+  return `nss_session${/:\d+$/.exec(address)?.[0].replace(":", "_") ?? ""}`;
+}
+
+function cookieOf(request: HttpRequest): string {
+  const cookies = (request.header?.("Cookie") ?? "").split(";").map((each) => each.trim().split("="));
+  return cookies.find(([name]) => name === cookieName(request))?.[1] ?? "";
 }
 
 function failure(status: number, error: string): HttpResponse {

@@ -5,15 +5,14 @@ import { Kvm } from "@nats-io/kv";
 import { Objm } from "@nats-io/obj";
 import { connect, nanos, type NatsConnection } from "@nats-io/transport-node";
 import { BrowserPage, hasBrowser } from "../support/processes/browser.ts";
-import { eventually, TEST_TIMEOUT } from "../support/deadline.ts";
+import { type Driver, driverOf } from "../support/monitoring/page_driver.ts";
+import { TEST_TIMEOUT } from "../support/deadline.ts";
 import { scenario } from "../support/scenario.ts";
 
 const MARKUP = `<img src=x onerror=alert(1)>`;
 const MARKUP_NAME = `<svg"onload=alert(1)`;
 const STREAMS = 1_000;
 const KEYS = 100_000;
-/** A folder that receives a screenshot of each view. */
-const SCREENSHOTS = Deno.env.get("STATUS_PAGE_SCREENSHOTS");
 
 const keyOf = (i: number) => `user.${String(i).padStart(6, "0")}`;
 
@@ -43,64 +42,22 @@ async function populate(nats: NatsConnection): Promise<void> {
   await store.putBlob({ name: `${MARKUP}.pdf`, description: "An invoice" }, new Uint8Array(300 * 1024));
 }
 
-function driverOf(page: BrowserPage, width: number) {
-  const until = (expression: string, what: string) =>
-    eventually(async () => await page.evaluate(expression) === true || undefined, what);
-  return {
-    go: (hash: string) => page.evaluate(`location.hash = ${JSON.stringify(hash)}`),
-    text: () => page.evaluate("document.body.innerText") as Promise<string>,
-    async shows(...texts: string[]) {
-      for (const text of texts) {
-        await until(`document.body.innerText.includes(${JSON.stringify(text)})`, text).catch(async (cause) => {
-          throw new Error(`the page lacks "${text}": ${await page.evaluate("document.body.innerText")}`, { cause });
-        });
-      }
-    },
-    /** A search that has timed out on a busy machine is repeated. */
-    showsComplete: (summary: string) =>
-      until(
-        `(() => {
-          const text = document.body.innerText;
-          if (!text.includes("The search timed out")) return text.includes(${JSON.stringify(summary)});
-          document.querySelector("#messages").lastChild.replaceChildren();
-          [...document.querySelectorAll("button")].find((button) => button.innerText === "Refresh").click();
-        })()`,
-        summary,
-      ),
-    press: (text: string) =>
-      until(
-        `(() => {
-          const found = [...document.querySelectorAll("button:enabled, td a")]
-            .findLast((each) => each.textContent === ${JSON.stringify(text)} && each.checkVisibility());
-          found?.click();
-          return found !== undefined;
-        })()`,
-        text,
-      ),
-    type: (selector: string, value: string) =>
-      page.evaluate(`{
-        const input = document.querySelector(${JSON.stringify(selector)});
-        input.value = ${JSON.stringify(value)};
-        for (const name of ["input", "change"]) input.dispatchEvent(new Event(name));
-      }`),
-    /** Checks that the view fits the screen and that no user text became an element. */
-    async check(name: string) {
-      if (SCREENSHOTS) Deno.writeFileSync(`${SCREENSHOTS}/${name}-${width}.png`, await page.screenshot());
-      assert.ok(await page.evaluate(`document.documentElement.scrollWidth <= ${width}`), `${name} is too wide`);
-      assert.equal(await page.evaluate(`document.querySelectorAll("img, b, td svg").length`), 0, name);
-    },
-  };
-}
+/** A search that has timed out on a busy machine is repeated. */
+const complete = (summary: string) =>
+  `(() => {
+    const text = document.body.innerText;
+    if (!text.includes("The search timed out")) return text.includes(${JSON.stringify(summary)});
+    document.querySelector("#messages").lastChild.replaceChildren();
+    document.querySelector("#messages form").requestSubmit();
+  })()`;
 
-type Driver = ReturnType<typeof driverOf>;
-
-async function visitLists({ go, text, shows, press, type, check }: Driver): Promise<void> {
+async function visitLists({ go, text, shows, press, fill, check }: Driver): Promise<void> {
   await shows("1 consumer is stalled", "1 – 50 of 1,000", MARKUP_NAME, "mirror of ORDERS (lag 0)", "1.0 GiB · 1 d");
   assert.doesNotMatch(await text(), /All is well|\$JS\.|Gateways|channels are in use/);
   await check("streams");
   await press("Next");
   await shows("51 – 100 of 1,000");
-  await type("#search", "sensor.999.");
+  await fill({ Search: "sensor.999." });
   await shows("sensor_999");
   await go("consumers");
   await shows("billing", "No pull request is waiting. 59 messages are undelivered.", "Start a worker.");
@@ -116,20 +73,18 @@ async function visitLists({ go, text, shows, press, type, check }: Driver): Prom
   assert.doesNotMatch(await text(), /user\.0/);
 }
 
-async function visitContents({ go, text, shows, showsComplete, press, type, check }: Driver): Promise<void> {
-  await press("Sign in");
-  await type("dialog input", "op");
-  await type("dialog input[type=password]", "secret");
-  await press("Sign in");
-  await showsComplete("100,000 keys");
+async function visitContents({ go, text, shows, until, signIn, press, fill, check }: Driver): Promise<void> {
+  await signIn("op", "secret");
+  await until(complete("100,000 keys"), "all keys");
   await shows(keyOf(24), MARKUP, "deleted");
   await check("keys");
   await press("Next");
   await shows(keyOf(49));
-  await type("#messages input", "r.00000");
-  await showsComplete("10 keys");
+  await fill({ "Search keys": "r.00000" });
+  await press("Search");
+  await until(complete("10 keys"), "ten keys");
   await press(keyOf(0));
-  await shows(`History of ${keyOf(0)}`, "2 messages", MARKUP, "value 0");
+  await shows("2 messages", MARKUP, "value 0");
   await check("history");
 
   await go("objects");
@@ -166,7 +121,7 @@ scenario("the status page shows 1,000 streams and 100,000 keys on a desktop and 
   for (const screen of [{ width: 1280, height: 800 }, { width: 360, height: 1100, dark: true }]) {
     const page = await BrowserPage.open(`${base}/`, screen);
     try {
-      const driver = driverOf(page, screen.width);
+      const driver = driverOf(page);
       await visitLists(driver);
       await visitContents(driver);
       assert.deepEqual(page.complaints, []);

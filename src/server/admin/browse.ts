@@ -92,6 +92,12 @@ export async function browse(deps: AdminDependencies, request: AdminRequest): Pr
   } else {
     const after = request.has("after") ? nameOf(request.text("after")) ?? "" : undefined;
     found = await subjectsAfter(index, nameOf, optional("filter"), after, pacer);
+    // A whole name is found even if there are too many subjects to search.
+    const prefix = view === "keys" ? `$KV.${channel.stream?.config.name.slice("KV_".length)}.` : "";
+    const exact = found.summary.partial && after === undefined ? index.subject(prefix + optional("filter")) : undefined;
+    if (exact !== undefined && !found.rows.some(({ sequence }) => sequence === exact.last)) {
+      found = { rows: [{ sequence: exact.last, count: exact.count }], summary: { total: 1, partial: true } };
+    }
   }
   return await readRows(deps, channel, found, subjects, pacer);
 }

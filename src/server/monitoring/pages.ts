@@ -21,6 +21,7 @@ export interface Monitored {
   readonly clusterId: string;
   /** The configured name of the NATS cluster, or of a standalone server. */
   readonly name?: string;
+  readonly systemAccount?: string;
   readonly serverId: string;
   /** The Go server's version that this one is compatible with. */
   readonly version: string;

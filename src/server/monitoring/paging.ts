@@ -30,9 +30,17 @@ export function pageOf<T>(items: ReadonlyMap<string, T>, { offset, limit }: Pagi
 
 export type Compare<T> = (a: T, b: T) => number;
 
-/** Sorts by `measure`, descending; `otherwise` breaks ties. */
+/** Sorts by `measure`, descending; `otherwise` breaks ties. Each item is measured once. */
 export function highestFirst<T>(measure: ((item: T) => number) | undefined, otherwise: Compare<T>): Compare<T> {
-  return measure === undefined ? otherwise : (a, b) => measure(b) - measure(a) || otherwise(a, b);
+  if (measure === undefined) return otherwise;
+  // A late page compares each item many times.
+  const values = new Map<T, number>();
+  const valueOf = (item: T) => {
+    let value = values.get(item);
+    if (value === undefined) values.set(item, value = measure(item));
+    return value;
+  };
+  return (a, b) => valueOf(b) - valueOf(a) || otherwise(a, b);
 }
 
 /** One page of `items` in the order of `compare`. The first pages take about linear time. */

@@ -123,6 +123,7 @@ function overview(server: Monitored, summary: Summary, rateOf: RateOf): object {
   return {
     name: server.name || server.clusterId,
     account: server.account,
+    system_account: server.systemAccount,
     cluster_id: server.clusterId,
     server_id: server.serverId,
     version: server.version,

@@ -130,14 +130,8 @@ Deno.test("the page loads nothing from elsewhere, and has every element that its
   assert.match(page!.headers["Content-Security-Policy"]!, /^default-src 'none'; script-src 'self'; style-src 'self';/);
   assert.ok(page!.body.includes(`<a href="./varz">General</a>`));
   assert.doesNotMatch(page!.body, /onclick|https?:/);
-  const scripts = [
-    "status.js",
-    "status_console.js",
-    "status_columns.js",
-    "status_messages.js",
-    "status_problems.js",
-    "status_text.js",
-  ].map(
+  const names = [...Deno.readDirSync(new URL("./page", import.meta.url))].map(({ name }) => name);
+  const scripts = names.filter((name) => name.endsWith(".js")).map(
     async (name) => (await statusFile(`/streaming/${name}`))!.body,
   );
   const script = (await Promise.all(scripts)).join("");

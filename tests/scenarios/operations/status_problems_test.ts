@@ -37,8 +37,8 @@ scenario("a hub lists its leaf nodes, and shows one problem per line", async (fi
       const rows = await all("#rows tr", "each.innerText") as string[];
       assert.match(rows[0]!, /<b>[^]*disconnected[^]*no responders/);
       assert.match(rows.at(-1)!, /shop[^]*\bconnected[^]*127\.0\.0\.1/);
-      assert.deepEqual(await all("#connections", "each.innerText"), ["0"]);
-      assert.deepEqual(await all("html, #mqtt", "each.scrollWidth <= each.clientWidth"), [true, true]);
+      assert.deepEqual(await all("#tabs a[href$=connections] span:first-child", "each.innerText"), ["0"]);
+      assert.deepEqual(await all("html, #lists", "each.scrollWidth <= each.clientWidth"), [true, true]);
       assert.deepEqual(page.complaints, []);
     } finally {
       await page.close();

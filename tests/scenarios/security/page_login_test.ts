@@ -4,7 +4,7 @@ import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect, headers } from "@nats-io/transport-node";
 import { hashSync } from "bcryptjs";
 import { BrowserPage, hasBrowser } from "../../support/processes/browser.ts";
-import { eventually } from "../../support/deadline.ts";
+import { driverOf } from "../../support/monitoring/page_driver.ts";
 import { freePort } from "../../support/ports.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 
@@ -75,7 +75,7 @@ scenario("only users can sign in, other sites cannot, and NATS permissions apply
 
   const { status, cookie, json } = await login("op", "secret");
   assert.deepEqual([status, json], [200, { user: "op" }]);
-  assert.match(cookie, /^nss_session=[0-9a-f]{64}; Path=\/; Max-Age=28800; HttpOnly; SameSite=Strict$/);
+  assert.match(cookie, /^nss_session_\d+=[0-9a-f]{64}; Path=\/; Max-Age=28800; HttpOnly; SameSite=Strict$/);
   const order = (name: string, request: object, from = cookie) =>
     post(base, "order", { body: { order: name, request }, headers: { Cookie: from.split(";")[0]! } });
   const { json: { messages } } = await order("channel.messages", { channel: "orders", from: 2, to: 3 });
@@ -86,7 +86,10 @@ scenario("only users can sign in, other sites cannot, and NATS permissions apply
       [3, "3"],
     ],
   );
-  assert.equal((await order("channel.messages", { channel: "orders", from: 2, to: 3 }, "nss_session=0")).status, 401);
+  assert.equal(
+    (await order("channel.messages", { channel: "orders", from: 2, to: 3 }, cookie.replace("=", "=0"))).status,
+    401,
+  );
   assert.equal((await order("channel.rm", { channel: "orders" })).status, 400);
   assert.equal((await order("channel.purge", { channel: "none", before: 2 })).status, 409);
 
@@ -105,55 +108,23 @@ scenario("without users nobody signs in", async (fixture) => {
   assert.deepEqual([status, json.error], [403, "NATS asks nobody for a password: it has no users"]);
 });
 
-/** Returns helpers that read and operate a page as a user does. */
-function handsOn(page: BrowserPage) {
-  const evaluates = (expression: string, what: string) =>
-    eventually(async () => await page.evaluate(expression) === true || undefined, what);
-  return {
-    shows: (text: string) => evaluates(`document.body.innerText.includes(${JSON.stringify(text)})`, text),
-    press: (text: string) =>
-      evaluates(
-        `(() => {
-          const found = [...document.querySelectorAll("button, td a")]
-            .filter((each) => each.textContent === ${JSON.stringify(text)}).at(-1);
-          found?.click();
-          return found !== undefined;
-        })()`,
-        text,
-      ),
-    type: (...values: string[]) =>
-      page.evaluate(
-        `document.querySelectorAll("dialog input").forEach((input, i) => input.value = ${JSON.stringify(values)}[i])`,
-      ),
-    /** Waits until the first cells of the rows have these texts. */
-    lists: (...texts: string[]) =>
-      evaluates(
-        `JSON.stringify([...document.querySelectorAll("#rows tr td:first-child > :first-child")]
-          .map((each) => each.textContent)) === ${JSON.stringify(JSON.stringify(texts))}`,
-        texts.join(", "),
-      ),
-  };
-}
-
 scenario("a user signs in, sees messages as text, JSON and bytes, purges, and evicts a client", async (fixture) => {
   const { client, base } = await guarded(fixture);
   for (const text of [MARKUP, `{"a":["${MARKUP}"]}`]) await client.publish(CHANNEL, text);
   const page = await BrowserPage.open(`${base}/#subscriptions?${new URLSearchParams({ channel: CHANNEL })}`, {
     ...{ width: 1100, height: 900 },
   });
-  const { shows, press, type } = handsOn(page);
+  const { shows, press, fill, signIn, confirm } = driverOf(page);
   try {
-    await press("Sign in");
-    await type("op", "secret");
-    await press("Sign in");
+    await signIn("op", "secret");
     await shows(MARKUP);
-    await press("JSON");
+    await press("2");
     await shows(`"a": [\n    "${MARKUP}"`);
     await press("hex");
     await shows("3c 69 6d 67 20");
     await press("Purge …");
-    await type("1");
-    await press("Purge");
+    await fill({ "Up to": "1" });
+    await confirm("Purge");
     await shows("1 message");
     await page.evaluate(`location.hash = "clients"`);
     await shows("127.0.0.1:");
@@ -191,18 +162,20 @@ scenario("headers and names with markup stay text, and a subscription can be rep
 
   const base = `http://127.0.0.1:${port}`;
   const page = await BrowserPage.open(`${base}/#subscriptions?sort=lag`, { width: 1100, height: 900 });
-  const { shows, press, type, lists } = handsOn(page);
+  const { shows, press, fill, signIn, until } = driverOf(page);
   try {
-    await lists("other", "orders");
+    await until(
+      `[...document.querySelectorAll("#rows td:first-child > :first-child")].map((each) => each.textContent).join() === "other,orders"`,
+      "the order by lag",
+    );
     await shows(`durable ${MARKUP}`);
     await page.evaluate(`location.hash = "subscriptions?channel=orders"`);
-    await press("Sign in");
-    await type("op", "secret");
-    await press("Sign in");
+    await signIn("op", "secret");
+    await press("6");
     await shows(`X-<img: ${MARKUP}`);
     await press("Reset");
     await shows("of channel orders at which sequence?");
-    await type("4");
+    await fill({ Sequence: "4" });
     await press("Reset");
     assert.deepEqual((await durable.take(3)).map(({ sequence }) => sequence), [4, 5, 6]);
     assert.equal(await page.evaluate("document.querySelectorAll('img').length"), 0);
@@ -219,7 +192,7 @@ scenario("a page without users offers no sign-in", async (fixture) => {
   const base = `http://127.0.0.1:${port}`;
   const page = await BrowserPage.open(`${base}/#subscriptions?channel=orders`, { width: 1100, height: 900 });
   try {
-    await handsOn(page).shows("There are no subscriptions.");
+    await driverOf(page).shows("There are no subscriptions.");
     const text = await page.evaluate("document.body.innerText") as string;
     assert.doesNotMatch(text, /Sign in|Purge|Refresh|onerror/);
     assert.equal((await fetch(`${base}/streaming/login`, { method: "POST", headers: { Origin: base } })).status, 404);
@@ -242,14 +215,13 @@ scenario("a user sends the dead letters of a stream back", async (fixture) => {
   (await consumer.next())!.nak();
 
   const page = await BrowserPage.open(`http://127.0.0.1:${port}/#consumers?stream=DEAD`, { width: 1100, height: 900 });
-  const { shows, press, type } = handsOn(page);
+  const { shows, press, signIn, confirm } = driverOf(page);
   try {
-    await press("Sign in");
-    await type("op", "secret");
-    await press("Sign in");
+    await signIn("op", "secret");
+    await press("1");
     await shows("Dead-Letter-Subject: JOBS.mail");
     await press("Requeue dead letters …");
-    await press("Requeue");
+    await confirm("Requeue");
     const again = await consumer.next();
     assert.deepEqual([again?.seq, again?.subject, again?.string()], [2, "JOBS.mail", "hello"]);
     await shows("0 messages");

@@ -34,13 +34,14 @@ export class BrowserPage {
   readonly #socket: WebSocket;
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   #count = 0;
+  look: Look = { width: 0, height: 0 };
   /** Script errors, and dialogs that scripts opened. */
   readonly complaints: string[] = [];
   /** The origins that the page sent requests to. */
   readonly origins = new Set<string>();
 
   /** Opens a page; the browser ends with {@link close}. */
-  static async open(url: string, { width, height, dark = false }: Look): Promise<BrowserPage> {
+  static async open(url: string, look: Look): Promise<BrowserPage> {
     const profile = Deno.makeTempDirSync({ prefix: "browser-" });
     const process = new Deno.Command(program!, {
       args: [...QUIET, "--remote-debugging-port=0", `--user-data-dir=${profile}`, "about:blank"],
@@ -58,11 +59,7 @@ export class BrowserPage {
     await new Promise((resolve) => socket.onopen = resolve);
     const page = new BrowserPage(process, profile, socket);
     for (const domain of ["Runtime", "Log", "Page", "Network"]) await page.#send(`${domain}.enable`);
-    await page.#send("Emulation.setDeviceMetricsOverride", {
-      ...{ width, height, deviceScaleFactor: 1, mobile: width < 600 },
-    });
-    const scheme = { name: "prefers-color-scheme", value: dark ? "dark" : "light" };
-    await page.#send("Emulation.setEmulatedMedia", { features: [scheme] });
+    await page.setLook(look);
     await page.#send("Page.navigate", { url });
     return page;
   }
@@ -72,6 +69,18 @@ export class BrowserPage {
     this.#profile = profile;
     this.#socket = socket;
     socket.onmessage = ({ data }) => this.#received(JSON.parse(data), data);
+  }
+
+  async setLook(look: Look): Promise<void> {
+    const { width, height, dark } = this.look = look;
+    await this.#send("Emulation.setDeviceMetricsOverride", {
+      width,
+      height,
+      deviceScaleFactor: 1,
+      mobile: width < 600,
+    });
+    const scheme = { name: "prefers-color-scheme", value: dark ? "dark" : "light" };
+    await this.#send("Emulation.setEmulatedMedia", { features: [scheme] });
   }
 
   /** Evaluates an expression in the page. */
@@ -105,8 +114,11 @@ export class BrowserPage {
   #received(reply: Reply, text: string): void {
     const { id, method = "", params } = reply;
     if (id !== undefined) this.#waiting.get(id)?.(reply);
-    else if (method === "Network.requestWillBeSent") this.origins.add(new URL(params!.request!.url).origin);
-    else if (
+    else if (method === "Network.requestWillBeSent") {
+      const { protocol, origin } = new URL(params!.request!.url);
+      // The browser's own icons, such as that of a date field, are data URLs.
+      if (protocol !== "data:") this.origins.add(origin);
+    } else if (
       /^(Runtime\.(consoleAPICalled|exceptionThrown)|Log\.entryAdded|Page\.javascriptDialogOpening)$/.test(method)
     ) {
       this.complaints.push(text.slice(0, 500));

@@ -43,6 +43,7 @@ const VALUES = [
   "limit",
   "test",
   "mqtt_client",
+  "internal",
   "filter_subject",
   "stream",
   "consumer",

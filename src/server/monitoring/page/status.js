@@ -1,51 +1,52 @@
 /** The status page: polls the server and renders the response. Names are only ever set as text. */
 
-import { channelFacts, COLUMNS, defaultSort, displayName, rowKey, stateName, streamFacts } from "./status_columns.js";
-import { refresh } from "./status_console.js";
+import { addressWith, view } from "./status_address.js";
+import { loadHistory, showFigures } from "./status_charts.js";
+import {
+  channelFacts,
+  COLUMNS,
+  consumerFacts,
+  defaultSort,
+  displayName,
+  rowKey,
+  stateName,
+  streamFacts,
+} from "./status_columns.js";
+import { clusterConnections } from "./status_connections.js";
+import { actionColumns, showConsole } from "./status_console.js";
+import { action } from "./status_dialog.js";
 import { headlineOf, showProblems } from "./status_problems.js";
-import { byId, count, make, rate, size, whole, words } from "./status_text.js";
+import { loadSession, session } from "./status_session.js";
+import { showTabs } from "./status_tabs.js";
+import { byId, count, counted, hasChanged, make, setText, size, whole, words } from "./status_text.js";
 
 const INTERVAL = 2_000;
 /** The second poll comes sooner, because a rate needs two samples. */
 const SECOND_POLL = 700;
-const HISTORY = 60;
 const ROWS = 50;
 
-const JETSTREAM_TABS = ["streams", "consumers", "buckets", "objects"];
-const STAN_TABS = ["channels", "subscriptions", "clients"];
-
-/** The URL holds the view, so that it can be shared: `#subscriptions?state=full`. Without one the server picks the list. */
-function view() {
-  const [name, query] = location.hash.slice(1).split(/\?(.*)/s);
-  return { list: Object.hasOwn(COLUMNS, name) ? name : "default", query: new URLSearchParams(query) };
-}
+/** The other parameters can hold keys and payloads, which must not reach a proxy's access log. */
+const LIST_PARAMETERS = ["search", "sort", "offset", "state", "channel", "client", "stream", "consumer"];
 
 let shownList = "default";
 
 /** Changes the view. An empty value removes the parameter. */
-function show(changes, list = view().list) {
-  if (list === "default") list = shownList;
-  const { query } = view();
-  query.delete("offset");
-  for (const [name, value] of Object.entries(changes)) {
-    if (value === "") query.delete(name);
-    else query.set(name, value);
-  }
-  const text = query.toString();
-  history.replaceState(null, "", `#${list}${text === "" ? "" : `?${text}`}`);
+function show(changes) {
+  const { list } = view();
+  history.replaceState(null, "", addressWith({ offset: "", ...changes }, list === "default" ? shownList : list));
   poll();
 }
 
-function setText(element, text) {
-  if (element.textContent !== text) element.textContent = text;
+function columnsOf({ list, nodes, isSearchable }) {
+  const isShown = ([title]) => title === "User" ? isSearchable : title !== "Node" || nodes !== undefined;
+  return [...COLUMNS[list].filter(isShown), ...actionColumns(list)];
 }
 
 function fillCell(cell, content) {
-  const seen = JSON.stringify(content);
-  if (cell.seen === seen) return;
-  cell.seen = seen;
+  if (!hasChanged(cell, content)) return;
+  if (content.act) return cell.replaceChildren(action(content.text, content.act, "link"));
   cell.toggleAttribute("data-zero", /^0(\/s| B|)$/.test(content.text ?? content));
-  if (typeof content === "string") return setText(cell, content);
+  if (typeof content === "string") return cell.replaceChildren(content);
   const { text, href, note, level, noteLevel } = content;
   const main = make(href === undefined ? "span" : "a", text, { className: level === undefined ? "" : "state" });
   if (href !== undefined) main.href = href;
@@ -53,12 +54,10 @@ function fillCell(cell, content) {
   cell.replaceChildren(main, ...(note ? [make("small", note, { className: noteLevel ?? "" })] : []));
 }
 
-function showHead(list, sort) {
-  const shown = `${list} ${sort}`;
+function showHead(columns, sort) {
   const head = byId("head");
-  if (head.dataset.shown === shown) return;
-  head.dataset.shown = shown;
-  head.replaceChildren(...COLUMNS[list].map(([title, column, , className = "number"]) => {
+  if (!hasChanged(head, [columns, sort])) return;
+  head.replaceChildren(...columns.map(([title, column, , className = "number"]) => {
     const cell = make("th", "", { className });
     cell.scope = "col";
     if (column === "") cell.textContent = title;
@@ -74,16 +73,15 @@ function showHead(list, sort) {
 }
 
 /** Reuses row elements, so that the selection and the focus survive a refresh. */
-function showRows(list, rows, now) {
+function showRows(columns, rows, now) {
   const body = byId("rows");
-  if (body.dataset.list !== list) body.replaceChildren();
-  body.dataset.list = list;
+  if (hasChanged(body, columns)) body.replaceChildren();
   const known = new Map([...body.children].map((row) => [row.key, row]));
   const wanted = rows.map((data) => {
     const key = rowKey(data);
     const row = known.get(key) ?? make("tr");
     row.key = key;
-    COLUMNS[list].forEach(([title, , contentOf, className = "number"], i) => {
+    columns.forEach(([title, , contentOf, className = "number"], i) => {
       const cell = row.children[i] ?? row.appendChild(make("td", "", { className }));
       cell.dataset.label = title;
       fillCell(cell, contentOf(data, now));
@@ -136,12 +134,16 @@ function showPager(offset, shown, total) {
   byId("next").onclick = () => show({ offset: String(offset + ROWS) });
 }
 
-/** Shows the details of the selected stream or channel. */
-function showDetails({ stream, about, now }) {
-  const facts = stream ? streamFacts(stream, now) : about ? channelFacts(about, now) : {};
+/** Returns the title and the facts of the selected consumer, stream or channel. */
+function detailsOf({ stream, about, now, rows: [row] }, isConsumer) {
+  if (isConsumer) return row ? [row.consumer, consumerFacts(row, now)] : [];
+  return stream ? [displayName(stream), streamFacts(stream, now)] : about ? [about.name, channelFacts(about, now)] : [];
+}
+
+function showDetails(name = "", facts = {}) {
   const shown = Object.entries(facts).filter(([, content]) => content !== "");
   byId("details").hidden = shown.length === 0;
-  setText(byId("details-name"), stream ? displayName(stream) : about?.name ?? "");
+  setText(byId("details-name"), name);
   const list = byId("about");
   while (list.children.length > shown.length) list.lastChild.remove();
   shown.forEach(([title, content], i) => {
@@ -152,27 +154,12 @@ function showDetails({ stream, about, now }) {
   });
 }
 
-/** A protocol's tabs appear when it is in use. */
-function showTabs({ tabs, stalled, jetstream, stream }, list) {
-  const hasStan = !jetstream || tabs.clients + tabs.subscriptions > 0 || tabs.channels > tabs.stream_channels;
-  for (const name of Object.keys(COLUMNS)) {
-    const tab = byId(name).parentElement;
-    const isUsed = JETSTREAM_TABS.includes(name) ? jetstream : STAN_TABS.includes(name) ? hasStan : name in tabs;
-    tab.hidden = !isUsed && name !== list;
-    tab.ariaCurrent = name === (stream?.kind ?? list) ? "true" : null;
-    setText(byId(name), count(tabs[name] ?? 0));
-  }
-  for (const [name, number] of Object.entries(stalled)) {
-    byId(`stalled-${name}`).hidden = number === 0;
-    setText(byId(`stalled-${name}`), `${count(number)} stalled`);
-  }
-  byId("search").hidden = list === "connections" || stream !== undefined;
-}
-
 function emptyText({ stream, tabs }, list, query) {
+  if (list === "live") return "";
   const noun = { objects: "object stores", leaves: "leaf nodes", retained: "retained messages" }[list] ?? list;
   if (list === "consumers" && query.has("stream")) {
     if (stream === undefined) return `Stream ${query.get("stream")} does not exist.`;
+    if (query.has("consumer")) return `Consumer ${query.get("consumer")} does not exist.`;
     if (stream.consumers === 0) return stream.kind === "streams" ? "This stream has no consumers." : "";
   }
   return tabs[list] ? `No ${noun} match.` : `There are no ${noun}.`;
@@ -193,7 +180,7 @@ function isReachable(url) {
 function nodeLink(id, url) {
   if (!isReachable(url)) return id;
   const other = make("a", id);
-  other.href = url;
+  other.href = url.split("#")[0] + location.hash;
   return other;
 }
 
@@ -202,7 +189,7 @@ function showHint({ leader, nodes = [] }) {
   const hint = byId("hint");
   const found = nodes.find(({ role }) => role === "Leader");
   hint.hidden = leader !== "elsewhere" || found === undefined;
-  const seen = JSON.stringify(found);
+  const seen = JSON.stringify([found, location.hash]);
   if (hint.hidden || hint.seen === seen) return;
   hint.seen = seen;
   hint.replaceChildren(
@@ -215,7 +202,7 @@ function showHint({ leader, nodes = [] }) {
 function showNodes({ nodes = [], node_id }) {
   const section = byId("nodes");
   section.hidden = nodes.length === 0;
-  const seen = JSON.stringify(nodes);
+  const seen = JSON.stringify([nodes, location.hash]);
   if (section.seen === seen) return;
   section.seen = seen;
   section.replaceChildren(...nodes.map(({ id, voter, role, lag, state, disk, silent, url }) => {
@@ -236,30 +223,6 @@ function showNodes({ nodes = [], node_id }) {
   }));
 }
 
-const samples = { in: [], out: [] };
-
-function showLine(name, value) {
-  const values = samples[name];
-  if (value !== undefined) values.push(value);
-  if (values.length > HISTORY) values.shift();
-  const most = Math.max(...values, 1);
-  const step = 100 / Math.max(values.length - 1, 1);
-  const points = values.map((each, i) => `${i * step},${28 - 26 * each / most}`);
-  const svg = byId(`${name}-line`);
-  svg.setAttribute("viewBox", "0 0 100 28");
-  svg.setAttribute("preserveAspectRatio", "none");
-  const line = svg.firstChild ?? svg.appendChild(document.createElementNS("http://www.w3.org/2000/svg", "polyline"));
-  line.setAttribute("vector-effect", "non-scaling-stroke");
-  line.setAttribute("points", points.join(" "));
-}
-
-/** Shows a used amount and its total. */
-function showShare(name, value, all) {
-  byId(name).parentElement.hidden = value === undefined;
-  setText(byId(name), value === undefined ? "" : size(value));
-  setText(byId(`${name}-of`), all === undefined ? "" : `of ${size(all)}`);
-}
-
 const COLOURS = { ok: "%2314804a", warning: "%23d08700", error: "%23c62828" };
 
 function showHealth(level, text) {
@@ -274,52 +237,47 @@ function showHealth(level, text) {
 }
 
 function render(status, query) {
-  const { list, health, cluster_id, node_id, state, release, uptime, now, rows } = status;
+  const { list, health, node_id, state, release, uptime } = status;
   shownList = list;
   document.body.classList.remove("stale");
   document.body.classList.toggle("follower", status.leader === "elsewhere");
   showHealth(health.level, headlineOf(status));
-  const name = cluster_id === "" ? "nats-streaming-deno" : cluster_id;
+  const name = status.name || "nats-streaming-deno";
   setText(byId("cluster"), name);
   document.title = node_id === undefined ? name : `${node_id} · ${name}`;
   const node = node_id === undefined ? words(state).toLowerCase() : `node ${node_id}`;
   setText(byId("server"), `${node} · nats-streaming-deno ${release} · up ${uptime}`);
-  for (const id of ["figures", "lists"]) byId(id).hidden = false;
-  setText(byId("in"), rate(status.in_rate));
-  setText(byId("out"), rate(status.out_rate));
-  showLine("in", status.in_rate);
-  showLine("out", status.out_rate);
-  setText(byId("msgs"), count(status.msgs));
-  setText(byId("bytes"), size(status.bytes));
-  showShare("free", status.free, status.disk);
-  showShare("memory", status.memory, status.memory_limit);
-  const { mqtt } = status;
-  byId("mqtt").hidden = mqtt === undefined;
-  setText(byId("mqtt-sessions"), mqtt ? count(mqtt.sessions) : "");
-  setText(byId("mqtt-sessions-of"), mqtt ? `${count(mqtt.connected)} connected, ${count(mqtt.queued)} queued` : "");
+  byId("overview").hidden = list === "live" || status.stream !== undefined || status.about !== undefined;
+  showFigures(status);
   showNodes(status);
   showHint(status);
-  byId("out").parentElement.hidden = status.leader === "elsewhere";
   showProblems(status);
-  showTabs(status, list);
-  showDetails(status);
-  const sort = query.get("sort") ?? defaultSort(list);
-  showHead(list, sort);
-  showFilters(list, query, status.states);
-  showRows(list, rows, now);
-  showPager(status.offset, rows.length, status.total);
-  if (status.login) refresh(status, query, redraw);
-  const none = rows.length > 0 ? "" : emptyText(status, list, query);
-  byId("table").hidden = rows.length === 0;
-  byId("none").hidden = none === "";
-  setText(byId("none"), none);
+  showTabs(status, query);
+  showList(status, query);
+  showConsole(status, query);
 }
 
-/** Rebuilds the table, whose columns depend on the signed-in user. */
-function redraw() {
-  byId("head").dataset.shown = "";
-  byId("rows").replaceChildren();
-  poll();
+function noteOf({ list, note = "", mqtt, msgs, bytes }) {
+  if (list === "sessions" && mqtt) return `${count(mqtt.connected)} connected, ${count(mqtt.queued)} queued`;
+  return ["streams", "channels"].includes(list) && msgs > 0
+    ? `The server stores ${counted(msgs, "message")} in ${size(bytes)}.`
+    : note;
+}
+
+function showList(status, query) {
+  const { list, rows, stream } = status;
+  const isConsumer = list === "consumers" && query.has("consumer");
+  const columns = columnsOf(status);
+  byId("lists").hidden = false;
+  byId("search").hidden = list === "live" || (list === "connections" && !status.isSearchable) || stream !== undefined;
+  showDetails(...detailsOf(status, isConsumer));
+  showHead(columns, query.get("sort") ?? defaultSort(list));
+  showFilters(list, query, stream?.consumers <= ROWS || isConsumer ? {} : status.states);
+  showRows(columns, rows, status.now);
+  showPager(status.offset, rows.length, status.total);
+  byId("table").hidden = rows.length === 0 || isConsumer;
+  setText(byId("none"), rows.length > 0 ? "" : emptyText(status, list, query));
+  setText(byId("note"), noteOf(status));
 }
 
 let timer;
@@ -331,7 +289,7 @@ async function poll() {
   clearTimeout(timer);
   const number = ++polls;
   const shown = view();
-  const query = new URLSearchParams(shown.query);
+  const query = new URLSearchParams([...shown.query].filter(([name]) => LIST_PARAMETERS.includes(name)));
   query.set("list", shown.list);
   query.set("protocol", "stan");
   query.set("limit", String(ROWS));
@@ -341,6 +299,8 @@ async function poll() {
     const response = await fetch(`streaming/statusz?${query}`, { signal: AbortSignal.timeout(15_000) });
     if (!response.ok) throw new Error(await response.text());
     const status = await response.json();
+    await Promise.all([loadHistory(), status.login && session.user === undefined && loadSession()]);
+    if (status.list === "connections") Object.assign(status, await clusterConnections(status, shown.query, ROWS));
     if (number !== polls) return;
     respondedAt = Date.now();
     render(status, shown.query);
@@ -355,10 +315,18 @@ async function poll() {
 }
 
 byId("search").addEventListener("input", (event) => show({ search: event.target.value }));
-addEventListener("hashchange", poll);
+addEventListener("hashchange", () => {
+  byId("dialog").close();
+  poll();
+});
+document.addEventListener("reload", poll);
+// A closed dialog must not keep a password or a payload.
+byId("dialog").addEventListener("close", ({ target }) => target.open || target.replaceChildren());
 document.addEventListener("visibilitychange", () => document.hidden ? clearTimeout(timer) : poll());
+// Another tab may have signed in or out.
+addEventListener("focus", () => session.user !== undefined && loadSession().then(poll, poll));
 addEventListener("keydown", (event) => {
-  if (event.key !== "/" || event.target instanceof HTMLInputElement) return;
+  if (event.key !== "/" || event.target.matches("input, textarea, select")) return;
   event.preventDefault();
   byId("search").focus();
 });

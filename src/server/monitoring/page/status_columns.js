@@ -75,6 +75,8 @@ function leafState({ id, error }) {
   return noted(id === undefined ? "disconnected" : "not copying", error, "warning");
 }
 
+const consumerKind = (row) => joined(row.push ? "push" : "pull", listed(row.filters, row.more_filters));
+
 const RATE = ["Rate", "rate", (row) => rate(row.rate)];
 const SIZE = ["Size", "bytes", (row) => size(row.bytes)];
 const LAST_WRITE = ["Last write", "newest", (row, now) => age(row.newest, now)];
@@ -99,7 +101,10 @@ export const COLUMNS = {
     [
       "Consumer",
       "",
-      (row) => noted(row.consumer, joined(row.push ? "push" : "pull", listed(row.filters, row.more_filters))),
+      (row) => ({
+        ...link(row.consumer, "consumers", { stream: row.stream, consumer: row.consumer }),
+        note: consumerKind(row),
+      }),
       "name",
     ],
     ["Stream", "", (row) => link(row.stream, "consumers", { stream: row.stream }), "text"],
@@ -139,6 +144,8 @@ export const COLUMNS = {
         ),
       "name",
     ],
+    ["User", "", (row) => noted(row.authorized_user ?? "", row.account === "$G" ? "" : row.account), "text"],
+    ["Node", "", (row) => row.node?.replace(/^(N[A-Z2-7]{7})[A-Z2-7]{48}$/, "$1…") ?? "", "short"],
     [
       "Address",
       "",
@@ -209,13 +216,15 @@ export const COLUMNS = {
     ["Ack pending", "pending", (row) => count(row.pending)],
     ["Missed heartbeats", "missed", (row) => count(row.missed)],
   ],
+  live: [],
 };
 
 export const defaultSort = (list) =>
-  list === "subscriptions" ? "state" : COLUMNS[list].find(([, key]) => key !== "")[1];
+  list === "subscriptions" ? "state" : COLUMNS[list].find(([, key]) => key !== "")?.[1];
 
 /** Identifies a row across refreshes. */
-export const rowKey = (row) => JSON.stringify([row.cid, row.name, row.id, row.channel, row.account]);
+export const rowKey = (row) =>
+  JSON.stringify([row.node, row.client_id, row.cid, row.name, row.id, row.channel, row.account]);
 
 const sequencesText = ({ first, last }) => first === undefined ? `next ${last + 1}` : `${first} – ${last}`;
 
@@ -228,6 +237,12 @@ export function channelFacts(row, now) {
     Newest: age(row.newest, now),
     Oldest: age(row.oldest, now),
   };
+}
+
+export function consumerFacts(row, now) {
+  const cells = COLUMNS.consumers.slice(1).map(([title, , contentOf]) => [title, contentOf(row, now)]);
+  const { State, ...others } = Object.fromEntries(cells);
+  return { State, ...others, Type: consumerKind(row) };
 }
 
 export function streamFacts(row, now) {

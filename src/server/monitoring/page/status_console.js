@@ -1,188 +1,128 @@
-/** Sign-in and admin commands: purge, requeue, reset, evict, remove. Data from the server is only ever set as text. */
+/** Sign-in, and what it adds to each view. The page offers every action, and NATS decides whether the user may take it. */
 
-import { COLUMNS, link } from "./status_columns.js";
+import { reload } from "./status_address.js";
+import { createKey, deleteStream } from "./status_changes.js";
+import { link } from "./status_columns.js";
+import { consumerActions, showConsumer } from "./status_consumer.js";
+import { action, ask, field } from "./status_dialog.js";
+import { createBucket, createConsumer, createStream, editStream } from "./status_editors.js";
+import { showLive } from "./status_live.js";
 import { showMessages } from "./status_messages.js";
 import { browseRetained, inspectSession } from "./status_mqtt.js";
-import { button, byId, make } from "./status_text.js";
+import { administered, loadSession, send, session } from "./status_session.js";
+import { byId, hasChanged, make, setText } from "./status_text.js";
 
-/** The signed-in user: "" for none, `undefined` until the server has replied. */
-let user;
-let isSessionRequested = false;
-/** Redraws the page. */
-let reload;
-
-async function send(path, body) {
-  const headers = { "Content-Type": "application/json" };
-  const response = await fetch(`streaming/${path}`, { method: "POST", headers, body: JSON.stringify(body) });
-  const reply = await response.json();
-  if (response.ok) return reply;
-  if (response.status === 401 && path === "order") signedIn("");
-  throw new Error(reply.error);
-}
-
-const command = (name, request) => send("order", { order: name, request });
-
-/** Opens a dialog and passes its inputs to `act`. If `act` fails, the dialog stays open and shows the error. */
-function ask(title, fields, label, act) {
-  const dialog = byId("dialog");
-  const inputs = fields.map(([text, more]) =>
-    make("input", "", { required: true, ariaLabel: text, placeholder: text, ...more })
-  );
-  const problem = make("p", "", { role: "alert" });
-  const form = make("form");
-  const submit = make("button", label);
-  form.append(make("h2", title), ...inputs, problem, submit, button("Cancel", () => dialog.close()));
-  form.onsubmit = async (event) => {
-    event.preventDefault();
-    submit.disabled = true;
-    try {
-      await act(...inputs.map(({ value }) => value));
-      dialog.close();
-      reload();
-    } catch (error) {
-      problem.textContent = error.message;
-    }
-    submit.disabled = false;
-  };
-  dialog.replaceChildren(form);
-  dialog.showModal();
-}
-
-function signedIn(name) {
-  if (user === name) return;
-  user = name;
-  const account = byId("account");
-  account.hidden = false;
-  const out = async () => {
-    await send("logout", {});
-    signedIn("");
-  };
-  account.replaceChildren(
-    ...(name === "" ? [button("Sign in", signIn)] : [make("span", name), button("Sign out", out)]),
-  );
-  showMessages(undefined);
-  showColumns();
-  reload();
-}
+/** The last status. A dialog takes its figures from it. */
+let latest;
+/** Counts the changes that the user has made. */
+let generation = 0;
+document.addEventListener("reload", () => generation++);
 
 function signIn() {
-  const fields = [
-    ["User", { autocomplete: "username" }],
-    ["Password", { type: "password", autocomplete: "current-password" }],
-  ];
-  ask("Sign in", fields, "Sign in", async (name, password) => {
-    const reply = await send("login", { user: name, password });
-    signedIn(reply.user);
+  ask({
+    ...{ title: "Sign in", label: "Sign in", effect: "Use a NATS user. The page acts with that user's permissions." },
+    fields: [
+      field("User", "user", { required: true, autocomplete: "username" }),
+      field("Password", "password", { required: true, type: "password", autocomplete: "current-password" }),
+    ],
+    act: ({ user, password }) => send("login", { user, password }).then(loadSession),
   });
 }
 
-/** Extra columns for signed-in users. Each link puts its command into the URL. */
-const ACTIONS = {
-  subscriptions: [
-    "Position",
-    "",
-    (row) => link("Reset", "subscriptions", { channel: row.channel, reset: row.id }),
-  ],
-  clients: ["Connection", "", (row) => link("Evict", "clients", { evict: row.id })],
-  sessions: ["Session", "", (row) => link("Inspect", "sessions", { account: row.account, inspect: row.client_id })],
-  retained: ["Topics", "", (row) => link("Browse", "retained", { browse: row.account })],
+async function signOut() {
+  showLive(undefined);
+  await send("logout", {});
+  session.user = "";
+  reload();
+}
+
+function evict({ id: client }) {
+  ask({
+    ...{ title: `Disconnect client ${client}?`, label: "Evict", isDestructive: true },
+    effect: "This ends its subscriptions. Durable ones keep their position.",
+    ...administered("client.evict", () => ({ client })),
+  });
+}
+
+function reset({ channel, id }) {
+  ask({
+    ...{ title: `Restart subscription ${id} of channel ${channel} at which sequence?`, label: "Reset" },
+    fields: [field("Sequence", "sequence", { type: "number", min: 1, required: true })],
+    ...administered("sub.reset", ({ sequence }) => ({ channel, ids: [id], sequence: Number(sequence) })),
+  });
+}
+
+const column = (title, text, act) => [title, "", (row) => ({ text, act: () => act(row) })];
+
+const ROW_ACTIONS = {
+  subscriptions: [column("Position", "Reset", reset)],
+  clients: [column("Connection", "Evict", evict)],
+  sessions: [column("Session", "Inspect", (row) => inspectSession(row.account, row.client_id))],
+  retained: [column("Topics", "Browse", (row) => browseRetained(row.account))],
 };
 
-function showColumns() {
-  for (const [list, action] of Object.entries(ACTIONS)) {
-    const columns = COLUMNS[list];
-    const at = columns.indexOf(action);
-    if (user !== "" && at < 0) columns.push(action);
-    if (user === "" && at >= 0) columns.splice(at, 1);
+export const actionColumns = (list) => session.user && ROW_ACTIONS[list] || [];
+
+/** Opens the page of a stream in the user's account, or of one of its consumers. */
+function visit(name, more = {}) {
+  const stream = session.account === latest.account ? name : `${session.account}/${name}`;
+  location.hash = link("", "consumers", { stream, ...more }).href;
+}
+
+function listActions(list) {
+  if (list === "streams") return [action("New stream", () => createStream(visit), "primary")];
+  return list === "buckets" ? [action("New bucket", () => createBucket(visit), "primary")] : [];
+}
+
+function streamActions({ name, kind, mirror, subjects: [subject] }) {
+  const live = () =>
+    location.hash = link("", "live", { watch: subject, to: subject.replace(/(?<=^|\.)[*>].*/, "") }).href;
+  return [
+    kind === "streams" && subject !== undefined && action("Publish or watch", live),
+    kind === "streams" && action("New consumer", () => createConsumer(name, (consumer) => visit(name, { consumer }))),
+    kind === "buckets" && !mirror && action("New key", () => createKey(latest.stream), "primary"),
+    action("Edit", () => editStream(latest.stream)),
+    action("Delete", () => deleteStream(latest.stream), "danger"),
+  ].filter(Boolean);
+}
+
+function hintOf({ login, list, stream, about, account }, isOwn) {
+  if (session.user) {
+    return !stream || isOwn ? "" : `Only users of account ${stream.account ?? account} can change this.`;
   }
+  if (!stream && !about && !["sessions", "retained", "live"].includes(list)) return "";
+  if (!login) return "To read and change messages here, configure users and start the server with -page_login.";
+  return list === "live" ? "Sign in to publish and watch messages." : "Sign in to browse and change the contents.";
 }
 
-/** Removes a parameter from the URL and returns its value. */
-function takeParameter(query, name) {
-  const value = query.get(name);
-  if (value === null) return undefined;
-  query.delete(name);
-  const text = query.toString();
-  history.replaceState(null, "", location.hash.split("?")[0] + (text === "" ? "" : `?${text}`));
-  return value;
-}
-
-function confirmLinkedCommand(query) {
-  const [inspected, browsed] = [takeParameter(query, "inspect"), takeParameter(query, "browse")];
-  if (inspected !== undefined) inspectSession({ command, ask }, takeParameter(query, "account"), inspected);
-  if (browsed !== undefined) browseRetained({ command, ask }, browsed);
-  const client = takeParameter(query, "evict");
-  if (client !== undefined) {
-    ask(`Disconnect client ${client}?`, [], "Evict", () => command("client.evict", { client }));
-  }
-  const id = takeParameter(query, "reset");
-  if (id === undefined) return;
-  const channel = query.get("channel");
-  ask(
-    `Restart subscription ${id} of channel ${channel} at which sequence?`,
-    [["Sequence", { type: "number", min: 1 }]],
-    "Reset",
-    (sequence) => command("sub.reset", { channel, ids: [Number(id)], sequence: Number(sequence) }),
-  );
-}
-
-function confirmPurge(channel, title) {
-  ask(
-    `Remove messages from ${title}`,
-    [["Up to sequence", { type: "number", min: 1 }]],
-    "Purge",
-    (sequence) => command("channel.purge", { channel, before: Number(sequence) + 1 }),
-  );
-}
-
-function confirmRequeue(channel, title, last) {
-  ask(
-    `Send the dead letters in ${title} back to where they came from`,
-    [["Up to sequence", { type: "number", min: 1, max: last, value: last }]],
-    "Requeue",
-    async (sequence) => {
-      // Each command requeues one batch.
-      const request = { channel, up_to: Number(sequence) };
-      while ((await command("channel.requeue", request)).requeued > 0);
-    },
-  );
-}
-
-/** Describes the stream or channel whose details are shown, if any. */
-function browserTarget({ stream, about }) {
-  const shown = stream ?? about;
-  if (shown === undefined) return undefined;
-  const channel = stream?.channel ?? about.name;
-  const title = `${stream === undefined ? "channel" : "stream"} ${shown.name}`;
-  return {
-    channel,
-    kind: stream?.indexed ? stream.kind : "channels",
-    version: `${shown.last} ${shown.msgs}`,
-    command,
-    purge: () => confirmPurge(channel, title),
-    requeue: () => confirmRequeue(channel, title, shown.last),
-  };
-}
-
-async function requestSession() {
-  if (isSessionRequested) return;
-  isSessionRequested = true;
-  try {
-    const response = await fetch("streaming/session");
-    signedIn((await response.json()).user);
-  } catch {
-    isSessionRequested = false;
-  }
+function fill(id, state, create) {
+  if (hasChanged(byId(id), state)) byId(id).replaceChildren(...state ? create() : []);
 }
 
 /** Called with each status that the page shows. */
-export function refresh(status, query, redraw) {
-  reload = redraw;
-  if (user === undefined) return void requestSession();
-  const target = browserTarget(status);
-  byId("sign-in-hint").hidden = user !== "" ||
-    (target === undefined && !["sessions", "retained"].includes(status.list));
-  if (user === "") return;
-  confirmLinkedCommand(query);
-  showMessages(target);
+export function showConsole(status, query) {
+  latest = status;
+  session.clusterId = status.cluster_id;
+  const { user, account } = session;
+  const { list, stream, about, rows: [row] } = status;
+  // The JetStream API reaches the user's account only, where the same name can be another stream.
+  const isOwn = Boolean(user) && stream !== undefined && (stream.account ?? status.account) === account;
+  const isConsumer = list === "consumers" && query.has("consumer");
+  fill("account", status.login && [user, account], () => {
+    const name = [undefined, "$G"].includes(account) ? user : `${user} (${account})`;
+    return user ? [make("span", name), action("Sign out", signOut)] : [action("Sign in", signIn)];
+  });
+  fill("create", user && list, () => listActions(list));
+  if (isConsumer) {
+    const state = isOwn && row && [row.stream, row.consumer, row.paused_until];
+    fill("actions", state, () => consumerActions(() => [latest.stream, latest.rows[0]]));
+  } else fill("actions", isOwn && [stream.channel, stream.name, stream.subjects], () => streamActions(stream));
+  setText(byId("sign-in-hint"), hintOf(status, isOwn));
+  showLive(list === "live" ? user : undefined);
+  showConsumer(stream, isOwn && isConsumer ? row : undefined, generation);
+  // Admin commands reach the streaming account from itself, and all accounts from the system account.
+  const isReachable = isOwn || account === undefined || account === status.system_account ||
+    (account === status.account && !stream?.account);
+  const shown = user && isReachable && !isConsumer ? stream ?? about : undefined;
+  showMessages(shown && { kind: "channels", channel: shown.name, ...shown, isOwn, generation }, query);
 }

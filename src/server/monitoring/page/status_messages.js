@@ -1,151 +1,190 @@
 /** Lets signed-in users browse messages, subjects, keys and objects. Data from the server is only ever set as text. */
 
-import { button, byId, count, make, size, whole } from "./status_text.js";
+import { addressWith } from "./status_address.js";
+import {
+  deleteKey,
+  deleteMessage,
+  editKey,
+  purgeChannel,
+  purgeStream,
+  requeueAll,
+  requeueOne,
+} from "./status_changes.js";
+import { action, field, valuesOf } from "./status_dialog.js";
+import { messageRow, previewOf, timeOf } from "./status_payload.js";
+import { readPage } from "./status_reader.js";
+import { command, session } from "./status_session.js";
+import { box, button, byId, count, counted, hasChanged, make, size, textOf, whole } from "./status_text.js";
 
-const PREVIEW_LENGTH = 80;
-/** The views of each kind of target; the first is the default. */
-const VIEWS = {
-  channels: ["messages"],
-  streams: ["messages", "subjects"],
-  buckets: ["keys", "messages"],
-  objects: ["objects"],
-};
+/** The views of each kind of indexed stream; the first is the default. */
+const VIEWS = { streams: ["messages", "subjects"], buckets: ["keys", "messages"], objects: ["objects"] };
 const TITLES = { messages: "Messages", subjects: "Subjects", keys: "Keys", objects: "Objects" };
+/** The parameters of a search in the URL. */
+const NO_SEARCH = { filter: "", text: "", before: "", to: "", after: "" };
 
-/** `{ channel, kind, last, command, purge, requeue }`: what is browsed, and how to send commands. */
+/** The stream or channel. `isOwn` if the user's JetStream requests reach it. */
 let target;
-/** `cursors` has the start of each page up to the current one. `subject` selects one subject's history. */
 let state;
-let format = "text";
+/** The user who has been denied the admin command. The server logs each denial, so it is not repeated. */
+let deniedUser;
 let latestRequest = 0;
 let isLoading = false;
 
+const viewsOf = ({ indexed, kind }) => indexed ? VIEWS[kind] : ["messages"];
+const go = (changes) => location.hash = addressWith(changes);
+
 /** Shows the browser for `next`, or hides it and drops its data. */
-export function showMessages(next) {
+export function showMessages(next, query) {
+  const section = byId("messages");
   const previous = target;
   target = next;
-  byId("messages").hidden = next === undefined;
-  if (next === undefined) {
+  section.hidden = next === undefined;
+  state = next && {
+    ...Object.fromEntries(Object.keys(NO_SEARCH).map((name) => [name, query.get(name) ?? ""])),
+    view: viewsOf(next).find((view) => view === query.get("view")) ?? viewsOf(next)[0],
+  };
+  if (hasChanged(section, next && [next.channel, session.user, state])) {
     latestRequest++;
-    byId("messages").replaceChildren();
-  } else if (previous?.channel !== next.channel) {
-    open({ view: VIEWS[next.kind][0] });
-  } else if (previous.version !== next.version && isLive() && !isLoading) {
-    void load();
+    const focused = section.querySelector("input:focus")?.name;
+    section.replaceChildren(...next ? [toolbar(), box("div", "", make("p", "Loading …"))] : []);
+    section.querySelector(`[name=${focused}]`)?.focus();
+    if (next !== undefined) void load();
+  } else if (next !== undefined) {
+    const hasNews = section.version !== versionOf(next) && isLive() && !isLoading;
+    const isHeld = section.lastChild.querySelector("[open], [role=alert], :focus") !== null;
+    if (previous.generation !== next.generation || (hasNews && !isHeld)) void load();
   }
 }
 
-/** Only the newest unfiltered messages follow the stream, because the other views need a search on the server. */
-const isLive = () => state.view === "messages" && state.filter === "" && state.cursors.at(-1) === undefined;
+const versionOf = ({ last, msgs }) => `${last} ${msgs}`;
 
-function open({ view, filter = "", subject, back }) {
-  state = { view, filter, subject, back, cursors: [undefined] };
-  layOut();
-}
+/** Up to this number, listing the subjects is cheap. */
+const FEW_SUBJECTS = 1_000;
 
-function layOut() {
-  byId("messages").replaceChildren(toolbar(), make("div"));
-  void load();
-}
+/** Only a view that needs no long search follows the stream. */
+const isLive = () =>
+  state.view === "messages"
+    ? Object.keys(NO_SEARCH).every((name) => state[name] === "")
+    : target.num_subjects <= FEW_SUBJECTS;
 
 function toolbar() {
-  const bar = make("nav");
-  const pressed = (element, isPressed) => Object.assign(element, { ariaPressed: String(isPressed) });
-  const restart = (change) => (event) => {
-    change(event.target.value);
-    void load();
+  const views = viewsOf(target).map((view) =>
+    Object.assign(button(TITLES[view], () => go({ ...NO_SEARCH, view })), { ariaPressed: String(view === state.view) })
+  );
+  const input = (label, name, properties) => field(label, name, { type: "search", value: state[name], ...properties });
+  const fields = state.view !== "messages" ? [input(`Search ${state.view}`, "filter")] : [
+    ...target.kind === "channels" ? [] : [input("Subject or wildcard", "filter")],
+    input("Payload or header contains", "text"),
+    input("Before (UTC)", "before", { type: "datetime-local", step: 1 }),
+    input("Up to sequence", "to", { type: "number", min: 1 }),
+  ];
+  const form = box("form", "bar", box("span", "choice", ...views), ...fields, make("button", "Search"));
+  const typed = () => {
+    const { filter = "", text = "", before = "", to = "" } = valuesOf(form);
+    return { filter: filter.trim(), text, before, to, after: "" };
   };
-  if (state.subject !== undefined) {
-    const goBack = () => {
-      state = state.back;
-      layOut();
-    };
-    bar.append(button("Back", goBack), make("strong", `History of ${nameOf(state.back.view, state.subject)}`));
-  } else {
-    bar.append(
-      ...VIEWS[target.kind].map((view) => pressed(button(TITLES[view], () => open({ view })), view === state.view)),
-    );
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    if (Object.entries(typed()).every(([name, value]) => state[name] === value)) void load();
+    else go(typed());
+  };
+  // A purge would corrupt objects, and a bucket's watchers would not learn of it.
+  if (state.view === "messages" && ["streams", "channels"].includes(target.kind)) {
+    form.append(action("Purge …", () => purge(target, typed()), "danger"));
   }
-  if (state.subject === undefined && target.kind !== "channels") {
-    const label = state.view === "messages" ? "Subject or wildcard" : `Search ${state.view}`;
-    const onchange = restart((filter) => state = { ...state, filter: filter.trim(), cursors: [undefined] });
-    bar.append(
-      make("input", "", { type: "search", placeholder: label, ariaLabel: label, value: state.filter, onchange }),
-    );
+  return form;
+}
+
+/** Uses the fields as they are typed, also before a search. What a purge cannot honour stops it. */
+async function purge(stream, search) {
+  if (search.text !== "") {
+    throw new Error("A purge cannot select by payload. Clear that field, or delete single messages.");
   }
-  if (state.view === "messages") {
-    const label = "Up to sequence";
-    const onchange = restart((to) => state.cursors = Number(to) >= 1 ? [undefined, Math.floor(to)] : [undefined]);
-    bar.append(make("input", "", { type: "number", min: 1, placeholder: label, ariaLabel: label, onchange }));
-    bar.append(...["text", "JSON", "hex"].map((name) =>
-      pressed(
-        button(name, () => {
-          format = name;
-          layOut();
-        }),
-        format === name,
-      )
-    ));
+  if (search.filter !== "" && !stream.isOwn) {
+    throw new Error("Only a user of the stream's account can purge by subject.");
   }
-  bar.append(button("Refresh", () => load()));
-  // A purge would corrupt objects, and would look as if it applied to the selected subject only.
-  if (state.view === "messages" && state.subject === undefined && target.kind !== "buckets") {
-    bar.append(button("Purge …", () => target.purge()));
+  const last = search.before === ""
+    ? Math.min(stream.last, search.to || Infinity)
+    : (await read({ ...search, view: "messages" })).to;
+  if (!(last >= 1)) throw new Error("There are no such messages.");
+  if (stream.isOwn) purgeStream(stream, search.filter, last);
+  else purgeChannel(stream, last);
+}
+
+/** `after` is where a later page begins: a subject, or a sequence among messages. */
+async function read({ view, filter, text, before, to, after }) {
+  const stream = target;
+  const request = {
+    view,
+    filter: filter || undefined,
+    text: text || undefined,
+    time: before ? new Date(`${before}Z`).toISOString() : undefined,
+  };
+  if (view === "messages") request.to = Number(after || to) || undefined;
+  else request.after = after || undefined;
+  // Admin commands do not reach the server from other accounts, except from the system account.
+  if (stream.isOwn && (stream.account !== undefined || deniedUser === session.user)) {
+    return await readPage(stream, request, (subject) => nameOf(view, subject));
   }
-  return bar;
+  try {
+    const reply = await command("channel.messages", { channel: stream.channel, ...request });
+    if ((text || before) && reply.to === undefined) throw new Error("The leader's release cannot search: upgrade it.");
+    return reply;
+  } catch (error) {
+    if (error.status !== 403 || !stream.isOwn) throw error;
+    deniedUser = session.user;
+    return await readPage(stream, request, (subject) => nameOf(view, subject));
+  }
 }
 
 async function load() {
   const number = ++latestRequest;
-  const { view, cursors } = state;
-  const filter = state.subject ?? state.filter;
-  const cursor = { [view === "messages" ? "to" : "after"]: cursors.at(-1) };
+  const section = byId("messages");
   let content;
   isLoading = true;
+  section.version = versionOf(target);
   try {
-    const request = { channel: target.channel, view, filter: filter || undefined, ...cursor };
-    const reply = await target.command("channel.messages", request);
+    const reply = await read(state);
     if (number === latestRequest) content = results(reply);
   } catch (error) {
     content = [make("p", error.message, { role: "alert" })];
   }
   if (number !== latestRequest) return;
   isLoading = false;
-  byId("messages").lastChild.replaceChildren(...content);
+  section.lastChild.replaceChildren(...content);
 }
 
-function results({ messages, sizes = [], counts = [], older, total, has_next: hasNext, partial }) {
-  const { view, cursors } = state;
-  const rows = messages.map((message, i) => ({ ...message, size: sizes[i] ?? message.size, count: counts[i] }));
-  const found = total ?? rows.length;
-  const noun = found === 1 ? view.slice(0, -1) : view;
-  const timeout = view === "messages" ? "Next continues it." : "the list is incomplete.";
-  const summary = `${whole.format(found)} ${noun}${partial ? `. The search timed out: ${timeout}` : ""}`;
-  const next = view === "messages" ? older : hasNext ? rows.at(-1)?.channel : undefined;
-  const turn = (label, isPossible, change) =>
-    Object.assign(
-      button(label, () => {
-        state.cursors = change();
-        void load();
-      }),
-      { disabled: !isPossible },
-    );
-  const pager = make("p", "", { hidden: cursors.length === 1 && next === undefined });
-  pager.append(
-    turn("Previous", cursors.length > 1, () => cursors.slice(0, -1)),
-    " ",
-    turn("Next", next !== undefined, () => [...cursors, next]),
-  );
-  const body = view === "messages" ? rows.map(messageArticle) : rows.length === 0 ? [] : [table(view, rows)];
-  // A requeue would look as if it applied to the selected subject only.
-  const hasLetters = view === "messages" && !(state.subject ?? state.filter) && rows.some((row) => row.dead_letter);
-  const actions = hasLetters ? [button("Requeue dead letters …", () => target.requeue())] : [];
-  return [make("p", summary, { role: "status" }), ...actions, ...body, pager];
+function messageActions(message) {
+  return [
+    message.dead_letter && action("Publish again", () => requeueOne(target, message)),
+    target.isOwn && target.kind === "streams" &&
+    action("Delete message", () => deleteMessage(target, message), "danger"),
+  ].filter(Boolean);
 }
 
-const bytesOf = (base64) => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
-const textOf = (base64) => new TextDecoder().decode(bytesOf(base64));
-const timeOf = ({ time }) => `${time.slice(0, 19).replace("T", " ")} UTC`;
+function results({ messages, sizes = [], counts = [], older, total, has_next: hasNext, partial, to }) {
+  const { view, after } = state;
+  const rows = messages.map((message, i) => ({ count: counts[i], ...message, size: sizes[i] ?? message.size }));
+  const timeout = view === "messages"
+    ? ` at sequence ${whole.format(older)}: Next continues it.`
+    : ": the list is incomplete.";
+  const summary = counted(total ?? rows.length, view.slice(0, -1)) +
+    (partial ? `. The search timed out${timeout}` : "");
+  const next = view === "messages" ? older : hasNext && rows.at(-1)?.channel;
+  const bar = box("div", "bar", make("small", summary, { role: "status" }));
+  // A requeue would look as if it applied to the matches only.
+  if (view === "messages" && !state.filter && !state.text && rows.some((row) => row.dead_letter)) {
+    bar.append(action("Requeue dead letters …", () => requeueAll(target, to ?? target.last)));
+  }
+  if (after !== "") bar.append(button("First", () => go({ after: "" })));
+  if (next) bar.append(button("Next", () => go({ after: next })));
+  const body = view === "messages"
+    ? rows.map((row) => messageRow(row, messageActions))
+    : rows.length === 0
+    ? []
+    : [table(view, rows)];
+  return [...body, bar];
+}
 
 function parsed(text) {
   try {
@@ -153,25 +192,6 @@ function parsed(text) {
   } catch {
     return undefined;
   }
-}
-
-function payloadText({ bytes }) {
-  if (format === "hex") return Array.from(bytesOf(bytes), (byte) => byte.toString(16).padStart(2, "0")).join(" ");
-  const text = textOf(bytes);
-  const value = format === "JSON" ? parsed(text) : undefined;
-  return value === undefined ? text : JSON.stringify(value, null, 2);
-}
-
-/** A message's `channel` is its subject. */
-function messageArticle(message) {
-  const article = make("article");
-  const { sequence, channel, time, headers = [] } = message;
-  const shown = atob(message.bytes).length;
-  const length = size(message.size) + (shown < message.size ? `, first ${size(shown)} shown` : "");
-  article.append(make("h3", [sequence, ...target.kind === "channels" ? [] : [channel], time, length].join(" · ")));
-  if (headers.length > 0) article.append(make("pre", headers.join("\n"), { className: "headers" }));
-  if (shown > 0) article.append(make("pre", payloadText(message)));
-  return article;
 }
 
 function nameOf(view, subject) {
@@ -185,18 +205,24 @@ function nameOf(view, subject) {
   }
 }
 
-function historyButton({ channel: subject }) {
-  const show = () => open({ view: "messages", subject, back: state });
-  return Object.assign(button(nameOf(state.view, subject), show), { className: "link" });
+function historyLink({ channel: filter }) {
+  return make("a", nameOf(state.view, filter), { href: addressWith({ ...NO_SEARCH, view: "messages", filter }) });
 }
 
-function valuePreview({ headers = [], bytes }) {
-  const marker = headers.find((line) => /^(KV-Operation|Nats-Marker-Reason):/i.test(line));
-  if (marker !== undefined) {
-    return make("em", /PURGE/i.test(marker) ? "purged" : /MaxAge/.test(marker) ? "expired" : "deleted");
-  }
-  const text = textOf(bytes);
-  return text.length > PREVIEW_LENGTH ? `${text.slice(0, PREVIEW_LENGTH)}…` : text;
+const markerOf = ({ headers = [] }) => headers.find((line) => /^(KV-Operation|Nats-Marker-Reason):/i.test(line));
+
+function valuePreview(row) {
+  const marker = markerOf(row);
+  if (marker === undefined) return previewOf(row);
+  return make("em", /PURGE/i.test(marker) ? "purged" : /MaxAge/.test(marker) ? "expired" : "deleted");
+}
+
+function keyActions(row) {
+  if (!target.isOwn || target.mirror) return "";
+  const key = nameOf("keys", row.channel);
+  const link = (verb, open) =>
+    Object.assign(action(verb, () => open(target, key, row), "link"), { ariaLabel: `${verb} key ${key}` });
+  return box("span", "", link("Edit", editKey), markerOf(row) === undefined ? link("Delete", deleteKey) : "");
 }
 
 /** Any client can write an object's metadata, so each field is checked. */
@@ -213,18 +239,19 @@ function objectField(name, show) {
 /** Each column: title, CSS class, cell. */
 const TABLES = {
   subjects: [
-    ["Subject", "name", historyButton],
+    ["Subject", "name", historyLink],
     ["Messages", "number", (row) => count(row.count)],
     ["Last sequence", "number", (row) => String(row.sequence)],
     ["Last write", "number", timeOf],
   ],
   keys: [
-    ["Key", "name", historyButton],
+    ["Key", "name", historyLink],
     ["Value", "wide", valuePreview],
     ["Size", "number", (row) => size(row.size)],
     ["Revision", "number", (row) => String(row.sequence)],
     ["History", "number", (row) => count(row.count)],
     ["Updated", "number", timeOf],
+    ["Actions", "number", keyActions],
   ],
   objects: [
     ["Object", "name", (row) => nameOf("objects", row.channel)],

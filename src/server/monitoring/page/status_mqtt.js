@@ -1,16 +1,16 @@
 /** The dialogs for an MQTT session and for retained messages. Data from the server is only ever set as text. */
 
-import { button, byId, count, make, size } from "./status_text.js";
+import { ask, inform } from "./status_dialog.js";
+import { messageBody } from "./status_payload.js";
+import { administered, command } from "./status_session.js";
+import { button, count, make, size } from "./status_text.js";
 
 const TOPICS_MAX = 50;
-const PREVIEW_LENGTH = 2_000;
 
 /** Opens the dialog with what `load` resolves to, or with its error. */
 async function show(title, load) {
-  const dialog = byId("dialog");
   const parts = await load().catch((error) => [make("p", error.message, { role: "alert" })]);
-  dialog.replaceChildren(make("h2", title), ...parts, button("Close", () => dialog.close()));
-  if (!dialog.open) dialog.showModal();
+  inform(title, ...parts);
 }
 
 function listOf(items) {
@@ -19,29 +19,29 @@ function listOf(items) {
   return list;
 }
 
-export function inspectSession({ command, ask }, account, client) {
+export function inspectSession(account, client) {
   void show(`Session of ${client}`, async () => {
     const { session, subscriptions } = await command("session.info", { account, client });
     const remove = () =>
-      ask(
-        `Remove the session of ${client} with ${count(session.queued)} queued messages?`,
-        [],
-        "Remove",
-        () => command("session.rm", { account, client, id: session.id }),
-      );
+      ask({
+        title: `Remove the session of ${client} with ${count(session.queued)} queued messages?`,
+        ...{ label: "Remove", isDestructive: true },
+        ...administered("session.rm", () => ({ account, client, id: session.id })),
+      });
     return [
       make(
         "p",
         `Queued: ${count(session.queued)}. Expiry: ${session.expiry === undefined ? "never" : `${session.expiry} s`}.`,
       ),
       make("p", `Will: ${session.will_topic ?? "none"}`),
+      make("h3", "Subscriptions"),
       listOf(subscriptions.map(({ filter, qos }) => [`${filter} (QoS ${qos})`])),
       button("Remove", remove),
     ];
   });
 }
 
-export function browseRetained(tools, account, filter = "") {
+export function browseRetained(account, filter = "") {
   const form = make("form");
   const input = make("input", "", {
     value: filter,
@@ -51,33 +51,29 @@ export function browseRetained(tools, account, filter = "") {
   form.append(input);
   form.onsubmit = (event) => {
     event.preventDefault();
-    browseRetained(tools, account, input.value);
+    browseRetained(account, input.value);
   };
   void show("Retained messages", async () => {
     const request = { account, filter: filter || undefined, limit: TOPICS_MAX };
-    const { messages, total, before } = await tools.command("retained.ls", request);
+    const { messages, total, before } = await command("retained.ls", request);
     const rows = messages.map(({ topic, stored_bytes: bytes }) => [
-      button(topic, () => inspectRetained(tools, { account, topic, before })),
+      button(topic, () => inspectRetained({ account, topic, before })),
       ` ${size(bytes)}`,
     ]);
     return [form, make("p", `${count(messages.length)} of ${count(total)}`), listOf(rows)];
   });
 }
 
-function inspectRetained({ command, ask }, { account, topic, before }) {
+function inspectRetained({ account, topic, before }) {
   void show(topic, async () => {
     const { message, data } = await command("retained.message", { account, topic });
-    const bytes = Uint8Array.from(atob(data ?? ""), (char) => char.charCodeAt(0));
     const remove = () =>
-      ask(
-        `Remove the retained message of ${topic}?`,
-        [],
-        "Remove",
-        () => command("retained.rm", { account, filter: topic, before }),
-      );
+      ask({
+        ...{ title: `Remove the retained message of ${topic}?`, label: "Remove", isDestructive: true },
+        ...administered("retained.rm", () => ({ account, filter: topic, before })),
+      });
     return [
-      make("p", `QoS ${message.qos}, ${size(bytes.length)}`),
-      make("pre", new TextDecoder().decode(bytes.subarray(0, PREVIEW_LENGTH))),
+      messageBody({ channel: `QoS ${message.qos}`, bytes: data, size: atob(data).length }),
       button("Remove", remove),
     ];
   });

@@ -6,6 +6,32 @@ export function make(tag, text = "", properties = {}) {
   return Object.assign(document.createElement(tag), { textContent: text }, properties);
 }
 
+export function box(tag, className, ...children) {
+  const element = make(tag, "", className === "" ? {} : { className });
+  element.append(...children);
+  return element;
+}
+
+export function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text;
+}
+
+/** Whether `state` differs from the last call's. An element that is not rebuilt keeps the focus and the selection. */
+export function hasChanged(element, state) {
+  const before = element.seen;
+  element.seen = JSON.stringify([state]);
+  return element.seen !== before;
+}
+
+export const bytesOf = (base64) => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+export const textOf = (base64) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytesOf(base64));
+
+/** Returns a message's payload if it is complete, and a text area would not change it. */
+export function exactText({ bytes, size }) {
+  const text = textOf(bytes);
+  return atob(bytes).length === size && !/[\ufffd\r\0]/.test(text) ? text : undefined;
+}
+
 export const button = (text, onclick) => make("button", text, { type: "button", onclick });
 
 export const words = (state) => state.replaceAll("_", " ");
@@ -16,6 +42,8 @@ const short = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, notatio
 export function count(value) {
   return value < 100_000 ? whole.format(value) : short.format(value);
 }
+
+export const counted = (number, noun) => `${whole.format(number)} ${noun}${number === 1 ? "" : "s"}`;
 
 export function rate(value) {
   if (value === undefined) return "…";

@@ -1,0 +1,51 @@
+/** The signed-in user, and requests over that user's NATS connection. */
+
+import { reload } from "./status_address.js";
+import { nats } from "./status_syntax.js";
+import { textOf } from "./status_text.js";
+
+/** `user` is "" for nobody, and `undefined` until the server has replied. */
+export const session = { user: undefined, account: undefined, clusterId: "" };
+
+export async function loadSession() {
+  const { user, account } = await (await fetch("streaming/session")).json();
+  Object.assign(session, { user, account });
+}
+
+/** Rejects with an error that has the HTTP `status`. */
+export async function send(path, body, options = {}) {
+  const request = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
+  const response = await fetch(`streaming/${path}`, { ...request, ...options });
+  const reply = await response.json();
+  if (response.ok) return reply;
+  if (response.status === 401 && path !== "login" && session.user !== "") {
+    session.user = "";
+    reload();
+  }
+  throw Object.assign(new Error(reply.error), { status: response.status });
+}
+
+export async function command(name, request) {
+  const reply = await send("order", { order: name, request });
+  if (reply.gone) throw new Error("It does not exist any more.");
+  return reply;
+}
+
+/** The `act` and `command` of a dialog for an admin command. `requestOf` gets the dialog's values. */
+export const administered = (name, requestOf) => ({
+  act: (values) => command(name, requestOf(values)),
+  command: (values) => nats("request", `_STAN.admin.${session.clusterId}.${name}`, JSON.stringify(requestOf(values))),
+});
+
+/** Another tab may have signed in to another account, so the server compares it. */
+export const publish = async (message) => (await send("publish", { ...message, account: session.account })).replies;
+
+/** Sends a request whose reply is JSON, and rejects with the `error` in that. */
+export async function request(subject, data, headers = []) {
+  const [{ bytes }] = await publish({ subject, data, headers, replies: 1 });
+  const reply = JSON.parse(textOf(bytes));
+  if (reply.error === undefined) return reply;
+  throw Object.assign(new Error(reply.error.description ?? reply.error), { code: reply.error.err_code });
+}
+
+export const api = (verb, body) => request(`$JS.API.${verb}`, body === undefined ? "" : JSON.stringify(body));
