@@ -35,12 +35,12 @@ export function highestFirst<T>(measure: ((item: T) => number) | undefined, othe
   if (measure === undefined) return otherwise;
   // A late page compares each item many times.
   const values = new Map<T, number>();
-  const valueOf = (item: T) => {
+  const measured = (item: T) => {
     let value = values.get(item);
     if (value === undefined) values.set(item, value = measure(item));
     return value;
   };
-  return (a, b) => valueOf(b) - valueOf(a) || otherwise(a, b);
+  return (a, b) => measured(b) - measured(a) || otherwise(a, b);
 }
 
 /** One page of `items` in the order of `compare`. The first pages take about linear time. */
