@@ -1,0 +1,39 @@
+/** The code whose tests are measured by mutation. */
+
+export interface Target {
+  /** Files or folders. Their unit tests run first. */
+  readonly sources: readonly string[];
+  /** Further test files or folders, which run if the unit tests pass. */
+  readonly tests: readonly string[];
+}
+
+const API = "tests/scenarios/jetstream_api";
+const SECURITY = "src/nats/embedded/security";
+
+export const TARGETS: ReadonlyMap<string, Target> = new Map([
+  ["raft", { sources: ["src/raft"], tests: ["tests/scenarios/raft"] }],
+  ["store", { sources: ["src/store/file"], tests: [] }],
+  ["streaming", {
+    sources: ["src/streaming"],
+    tests: ["consumers", "publishing", "copies/restored_streams_test.ts", "copies/stream_loader_test.ts"].map((each) =>
+      `${API}/${each}`
+    ),
+  }],
+  ["mirror", {
+    sources: ["src/server/jetstream/mirror"],
+    tests: [
+      ...["mirror_gaps", "recreated_origin", "source_consumer", "source_header"].map((name) =>
+        `${API}/copies/${name}_test.ts`
+      ),
+      `${API}/consumers/queue_copies_test.ts`,
+      ...["lost_hosts", "repeated_deliveries", "returning_links", "reverted_origins", "stream_identity"].map((name) =>
+        `tests/scenarios/operations/${name}_test.ts`
+      ),
+    ],
+  }],
+  ["tls", { sources: ["src/system/tls"], tests: ["tests/differential/certificates"] }],
+  ["permissions", {
+    sources: [`${SECURITY}/permissions.ts`, `${SECURITY}/deny_list.ts`, `${SECURITY}/destinations.ts`],
+    tests: [SECURITY, "src/nats/embedded/access_test.ts"],
+  }],
+]);
