@@ -32,6 +32,7 @@ const CI_SEEDS: Readonly<Record<string, number>> = {
   mqtt: 40,
   edge: 40,
   reads: 100,
+  origins: 30,
 };
 const CI_MINUTES = 4;
 

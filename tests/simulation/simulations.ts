@@ -2,6 +2,7 @@
 import { edgeSimulation } from "./edge/edge_simulation.ts";
 import { hostSimulation } from "./hosts/host_simulation.ts";
 import { jetStreamSimulation } from "./servers/jetstream_simulation.ts";
+import { originSimulation } from "./origins/origin_simulation.ts";
 import { raftSimulation } from "./raft_simulation.ts";
 import { readSimulation } from "./read_simulation.ts";
 import { serverSimulation } from "./servers/server_simulation.ts";
@@ -20,4 +21,5 @@ export const SIMULATIONS: readonly Simulation[] = [
   mqttSimulation,
   edgeSimulation,
   readSimulation,
+  originSimulation,
 ];
