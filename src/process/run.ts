@@ -42,6 +42,7 @@ import {
   type ServerLog,
   systemRandom,
   timeOfDay,
+  warningOfRuntime,
 } from "../system/mod.ts";
 
 /** The exit codes that the process may end with. */
@@ -65,6 +66,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   const refusal = checkStart(options, STORES) ?? checkFiles(options, readText, pemChecks);
   if (refusal !== undefined) return await refuse(refusal, options, log);
   warnOfFewFiles(raiseFileLimit(), log.streaming);
+  warnOfRuntime(log.streaming);
   for (const line of missingProtections(options, platformProtections())) log.streaming.warn(line);
   const ended = Promise.withResolvers<number>();
   const files = new ProcessFiles(options, log.nats);
@@ -132,6 +134,11 @@ function natsServerDirectory({ nats }: Options): string {
 const FEW_FILES = 4_096;
 
 /** `limit`: the open file limit; 0 if unknown. */
+function warnOfRuntime(log: Log): void {
+  const warning = warningOfRuntime();
+  if (warning !== undefined) log.warn(warning);
+}
+
 function warnOfFewFiles(limit: number, log: Log): void {
   if (limit === 0 || limit >= FEW_FILES) return;
   log.warn(

@@ -26,5 +26,5 @@ export { startOwnProgram } from "./own_program.ts";
 export { endWithWrapper } from "./wrapper_process.ts";
 export { platformProtections, type Protections } from "./protections.ts";
 export { promoteStartupObjects, returnIdleMemory } from "./memory/idle_memory.ts";
-export { isCurrentRuntime, needsCurrentRuntime } from "./runtime_version.ts";
+export { isCurrentRuntime, needsCurrentRuntime, warningOfRuntime } from "./runtime_version.ts";
 export { emptyRuntimeAuthorities } from "./tls/authorities.ts";

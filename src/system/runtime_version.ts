@@ -20,3 +20,13 @@ export const isCurrentRuntime = compareVersions(Deno.version.deno, "2.9.0") >= 0
 export function needsCurrentRuntime(what: string): NetworkFailed {
   return new NetworkFailed("ENOTSUP", `${what} needs Deno 2.9 or later; this is Deno ${Deno.version.deno}`);
 }
+
+/** The minor releases on which the private interfaces of `README.md` were tested. The first is the recommended one. */
+const TESTED = ["2.9", "2.4"];
+
+/** Returns `undefined` for a runtime that was tested. */
+export function warningOfRuntime(version: string = Deno.version.deno): string | undefined {
+  if (TESTED.some((minor) => version.startsWith(`${minor}.`))) return undefined;
+  return `This server was not tested on Deno ${version}, and its TLS and connection limits use private interfaces of ` +
+    `the runtime: run it on Deno ${TESTED[0]}`;
+}
