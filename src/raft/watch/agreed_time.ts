@@ -5,6 +5,7 @@
  * on it.
  */
 import type { Cancel, Clock, TimeBounds, TimeReport } from "../../ports/clock.ts";
+import { assert } from "../../protocol/assert.ts";
 import { type Millis, type Nanos, nanosFromMillis } from "../../protocol/units.ts";
 import { type NodeId, quorumOf } from "../core/mod.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
@@ -127,6 +128,7 @@ export class AgreedTime {
     const earliest = clocks.map((each) => each.earliest).sort(ascending).at(-quorum);
     const latest = clocks.map((each) => each.latest).sort(ascending).at(quorum - 1);
     if (earliest === undefined || latest === undefined) return;
+    assert(earliest <= latest, "any two quorums share a clock");
     this.#heard = { at: clock.now(), own };
     this.#moveInto({ earliest, latest });
   }

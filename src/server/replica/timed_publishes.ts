@@ -3,6 +3,7 @@
  * in the same commit, so no message is stored without them.
  */
 import type { Commit, Journal } from "../../ports/journal.ts";
+import { assert } from "../../protocol/assert.ts";
 import { encodeTimeRecord, isSameClock } from "../../protocol/elapsed_time.ts";
 import { allSupport, Feature, supports } from "../../protocol/features.ts";
 import type { CorrectTime, Operation, Publish } from "../../protocol/operations/operations.ts";
@@ -47,8 +48,13 @@ export class TimedPublishes {
       : operations.map((operation) => this.#withIdCutoff(operation));
     const corrections = operations.flatMap((operation) => this.#correctionFor(operation));
     if (corrections.length === 0 && all.length === operations.length) return this.#next(all);
-    const own = (outcomes: readonly Outcome[]) =>
-      outcomes.slice(corrections.length).filter((_, i) => all[i]?.kind !== "set time" && all[i]?.kind !== "mark time");
+    const own = (outcomes: readonly Outcome[]) => {
+      const kept = outcomes.slice(corrections.length).filter((_, i) =>
+        all[i]?.kind !== "set time" && all[i]?.kind !== "mark time"
+      );
+      assert(kept.length === operations.length, "a proposer gets one outcome for each of its operations");
+      return kept;
+    };
     const outcomes = this.#next([...corrections, ...all]);
     return isLater(outcomes) ? outcomes.then(own) : own(outcomes);
   };
