@@ -21,6 +21,7 @@ import { textMessage } from "../messages/text_message.ts";
 import { hasTraceHeaders, untraced } from "../messages/trace_headers.ts";
 import type { Tracer } from "../trace_loader.ts";
 import { compressesAt } from "./compression.ts";
+import { isStoredMessageReply, largestReply } from "./large_replies.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { LeafKeepalive } from "./leaf_keepalive.ts";
 import type { LeafLink } from "./leaf_link.ts";
@@ -95,6 +96,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   readonly #wanted: PeerInterests;
   readonly #told: AnnouncedInterest;
   #settings: LeafSettings | undefined;
+  /** The limit on the payloads of the peer. */
+  #maxPayload = 0;
   #incoming = NO_FILTER;
   #outgoing = NO_FILTER;
   #rights = LeafRights.ALL;
@@ -204,8 +207,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.leafCluster = this.#message.leafCluster = relation === "leaf" ? cluster : NO_BYTES;
     // A leaf node accepts every message that its hub has accepted.
     const serverLimit = relation === "hub" ? Infinity : this.server.limits.maxPayload;
-    const maxPayload = Math.min(serverLimit, settings.userLimits?.maxPayload ?? Infinity);
-    this.parser.limits = { maxPayload, maxControlLine: MAX_CONTROL_LINE };
+    this.#maxPayload = Math.min(serverLimit, settings.userLimits?.maxPayload ?? Infinity);
+    this.parser.limits = { maxPayload: largestReply(this.#maxPayload), maxControlLine: MAX_CONTROL_LINE };
     account.count(1, 1);
     account.watchers.add(this.#told);
     this.board.joined(this);
@@ -330,7 +333,15 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (!message.read(parser, 0, parser.verb === Verb.LeafHeaderMessage)) {
       return this.closeForViolation(refusalOfArguments(parser, "Bad or Missing Reply Indicator"));
     }
-    this.published(message.payloadEnd - message.payloadStart);
+    const size = message.payloadEnd - message.payloadStart;
+    if (size > this.#maxPayload) {
+      if (!isStoredMessageReply(message)) {
+        return this.closeForViolation(`maximum payload exceeded: ${size} vs ${this.#maxPayload}`);
+      }
+      // No stream stores a reply.
+      if (!message.isServerReply) message.provenance = { kind: "reply", sources: message.provenance?.sources ?? [] };
+    }
+    this.published(size);
     if (!this.mayHear(message)) return this.#violated(message.subjectText);
     const local = mapped(message, account);
     if (!this.#rights.maySend(local, local !== message)) return this.#violated(publishedSubjectOf(local));
@@ -413,6 +424,12 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       `Loop detected for leafnode account=${quoted(utf8(account.name))}. Delaying attempt to reconnect for 30s`,
       "Protocol Violation",
     );
+  }
+
+  protected override parseFailed(failure: Failure): void {
+    // The log names the configured limit.
+    if (this.#settings !== undefined) this.parser.limits = { ...this.parser.limits, maxPayload: this.#maxPayload };
+    super.parseFailed(failure);
   }
 
   override refuse(): void {

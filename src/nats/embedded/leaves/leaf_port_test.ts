@@ -264,3 +264,27 @@ Deno.test("no input on the leaf port crashes the server or leaves interest behin
     await one.close();
   });
 });
+
+Deno.test("only a reply with a stored message may exceed max_payload, by its Base64, and no stream gets it", async () => {
+  const reply = '{"type":"io.nats.jetstream.api.v1.stream_msg_get_response"';
+  await withEmbedded({ ...hubOptions(), maxPayload: 60_000 }, async (server) => {
+    const bus = server.openBus("test");
+    const [heard, stored]: [number[], number[]] = [[], []];
+    bus.subscribe("*.a", ({ payloadStart, payloadEnd }) => heard.push(payloadEnd - payloadStart));
+    bus.subscribe("*.a", ({ payloadStart, payloadEnd }) => stored.push(payloadEnd - payloadStart), () => "S");
+    const cases = [["news", "", 60_000, true], ["_INBOX", reply, 80_200, true], ["_INBOX", "", 60_001, false], [
+      "news",
+      reply,
+      60_001,
+      false,
+    ], ["_INBOX", reply, 90_000, false]] as const;
+    for (const [prefix, text, size, isAccepted] of cases) {
+      const { leaf } = await joined(server);
+      const asked = leaf.ask(`LMSG ${prefix}.a ${size}\r\n${text.padEnd(size)}\r\n`);
+      await (isAccepted ? asked : asked.catch(() => {}));
+      assert.equal(server.leaves.list().length, Number(isAccepted));
+      await close(leaf);
+    }
+    assert.deepEqual([heard, stored], [[60_000, 80_200], [60_000]]);
+  });
+});
