@@ -284,7 +284,9 @@ siteTest("doctor reports a follower in lame duck mode", { nodes: 3 }, async (sit
   assert.match(`${code} ${cause}`, new RegExp(`^node_silent Node "${follower.name}": lame duck mode`));
 });
 
-siteTest("doctor names the loop of two remotes to one cluster", { nodes: 3, config: HUB }, async (site) => {
+const UNADVERTISED = HUB.replace("port:", "no_advertise: true, port:");
+
+siteTest("doctor names the loop of two remotes to one cluster", { nodes: 3, config: UNADVERTISED }, async (site) => {
   const config = edgeConfig().replace(/\[(.*)\]/, (_all, remote) => `[${remote}, ${remote.replace(".0.1:", ".0.2:")}]`);
   const edge = await site.startOther("shop", `${config}\nstreaming { id: shop }`);
   await site.sleep(10_000);

@@ -124,7 +124,7 @@ export class Leaves implements LeafTable, LeafRegistry {
 
   #dial(options: LeafRemoteOptions): void {
     const { reconnectDelay, reportFailures = REPORTS } = this.#options;
-    const deps = { reconnectDelay, reportFailures, own: () => this.#own() };
+    const deps = { reconnectDelay, reportFailures, own: () => this.#own(), remotes: () => this.#hubs };
     const hub = new RemoteHub(options, this.#host, this, deps);
     this.#hubs.push(hub);
     hub.start();

@@ -1,7 +1,13 @@
-/** Keeps a connection to one hub, and reconnects with exponential backoff. */
+/**
+ * Keeps a connection to one hub, and reconnects with exponential backoff.
+ *
+ * Of the remotes that lead to one cluster with the same settings, one is connected and the others stand by. A second
+ * connection would deliver every message twice.
+ */
 import type { Cancel } from "../../../ports/clock.ts";
 import { LEAF_REPLY_TIMEOUT, type LeafRemoteState } from "../../../ports/leaf_links.ts";
 import { NetworkFailed } from "../../../ports/network.ts";
+import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { LeafRemoteOptions } from "../embedded_nats_options.ts";
 import { DEFAULT_COMPRESSION } from "./compression.ts";
@@ -25,6 +31,7 @@ export interface DialingDependencies {
   readonly reconnectDelay?: Millis | undefined;
   readonly reportFailures: { readonly first: number; readonly again: number };
   own(): OwnLeafInfo;
+  remotes(): readonly RemoteHub[];
 }
 
 export class RemoteHub {
@@ -44,6 +51,11 @@ export class RemoteHub {
   #timer: Cancel = () => {};
   #handshake: HubHandshake | undefined;
   #session: DialedLeaf | undefined;
+  /** The name and the address of the server that the session goes to. */
+  #peer: readonly string[] = [];
+  #advertised: readonly string[] = [];
+  /** The remote for which this one stands by. */
+  #active: RemoteHub | undefined;
   #isStopped = false;
   /** Why the last attempt or connection ended. */
   #lastError = "the first attempt has not ended";
@@ -64,11 +76,13 @@ export class RemoteHub {
   }
 
   get state(): LeafRemoteState {
+    const name = this.#urls.map(nameOf).join();
+    if (this.#active !== undefined) return { ...this.#active.state, name };
     const session = this.#connected;
     const silence = session?.silence;
     const isSilent = silence !== undefined && silence >= LEAF_REPLY_TIMEOUT;
     return {
-      name: this.#urls.map(nameOf).join(),
+      name,
       account: this.#host.accountOf(this.options.account).name,
       error: session === undefined ? this.#lastError : isSilent ? "the hub does not reply to a ping" : undefined,
       isAwaited: silence !== undefined && !isSilent,
@@ -156,6 +170,16 @@ export class RemoteHub {
 
   async #serve({ link, info }: HubConnection, url: LeafUrl): Promise<void> {
     if (this.#isStopped) return void link.close();
+    const peer = [nameOf(url), hostPort(link.remote.host, link.remote.port)];
+    // Separate hubs can advertise the same private address, so each of the two must advertise the other.
+    const active = this.#deps.remotes().find((other) =>
+      other.#isConnectedTo(info) && other.#advertises(peer) && other.#settings === this.#settings
+    );
+    if (active !== undefined) {
+      void link.close();
+      return await this.#standBy(active);
+    }
+    this.#peer = peer;
     const { account, isHub = false, denyImports = [], denyExports = [], login } = this.options;
     const session = new DialedLeaf(link, this.#host, this.#board, {
       account: this.#host.accountOf(account),
@@ -191,7 +215,36 @@ export class RemoteHub {
     this.#session = undefined;
   }
 
+  #isConnectedTo({ leafUrls }: HubInfo): boolean {
+    return this.#session?.closed === false && this.#peer.some((each) => leafUrls.includes(each));
+  }
+
+  #advertises(peer: readonly string[]): boolean {
+    return peer.some((each) => this.#advertised.includes(each));
+  }
+
+  /** All that can differ between two remotes, except for their addresses. */
+  get #settings(): string {
+    const logins = new Set(
+      this.#urls.map(({ user, password, webSocketPath }) => JSON.stringify([user, password, webSocketPath])),
+    );
+    return JSON.stringify({ ...this.options, urls: [...logins] });
+  }
+
+  async #standBy(active: RemoteHub): Promise<void> {
+    const { name } = active.state;
+    if (!this.#isQuiet) {
+      this.#host.log.notice(`Leafnode remote "${this.state.name}" stands by: "${name}" leads to the same cluster`);
+    }
+    this.#active = active;
+    await active.#session?.ended;
+    this.#active = undefined;
+    this.#lastError = active.#lastError;
+    this.#attempts = active.#attempts;
+  }
+
   #hears({ leafUrls }: HubInfo): void {
+    if (leafUrls.length > 0) this.#advertised = leafUrls.slice(0, MAX_HEARD_OF);
     if (this.options.ignoresDiscoveredServers === true) return;
     // The hub announces its leaf ports, which a site that needs WebSocket cannot reach.
     if (this.#urls.some(({ webSocketPath }) => webSocketPath !== undefined)) return;
