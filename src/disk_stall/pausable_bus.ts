@@ -37,6 +37,7 @@ export class PausableBus implements MessageBus {
   readonly holdBack?: NonNullable<MessageBus["holdBack"]>;
   readonly claim?: NonNullable<MessageBus["claim"]>;
   readonly onTopology?: NonNullable<MessageBus["onTopology"]>;
+  readonly onRemoteInterest?: NonNullable<MessageBus["onRemoteInterest"]>;
   readonly inAccount?: NonNullable<MessageBus["inAccount"]>;
 
   constructor(inner: MessageBus, stall: DiskStall, root?: PausableBus) {
@@ -61,6 +62,8 @@ export class PausableBus implements MessageBus {
     if (inner.onTopology !== undefined) {
       this.onTopology = (listener) => inner.onTopology!(() => stall.enter(listener));
     }
+    const watch = inner.onRemoteInterest?.bind(inner);
+    if (watch !== undefined) this.onRemoteInterest = (prefix, listener) => watch(prefix, () => stall.enter(listener));
     inner.onBatchEnd(() => {
       if (!stall.isOn) this.#batchEnded();
     });
@@ -164,10 +167,11 @@ export class PausableBus implements MessageBus {
     timeout: Millis,
     further?: FurtherReplies,
     provenance?: Provenance,
+    headers?: string,
   ): Promise<BusReply> {
     const paused = further &&
       { ...further, receive: (reply: Uint8Array) => this.#stall.enter(() => further.receive(reply)) };
-    return this.#stall.after(this.#inner.request(subject, payload, timeout, paused, provenance));
+    return this.#stall.after(this.#inner.request(subject, payload, timeout, paused, provenance, headers));
   }
 
   flush(): Promise<void> {

@@ -41,7 +41,7 @@ export interface BusSubscription {
 
 /** The outcome of a request. The caller owns the bytes of a reply. */
 export type BusReply =
-  | { readonly kind: "reply"; readonly payload: Uint8Array }
+  | { readonly kind: "reply"; readonly payload: Uint8Array; readonly headers?: string }
   | { readonly kind: "no responders" }
   | { readonly kind: "timeout" }
   | { readonly kind: "disconnected" };
@@ -130,7 +130,8 @@ export interface MessageBus {
 
   /**
    * Publishes with a private reply subject and waits for the first reply. Never rejects. A bus with {@link publishAs}
-   * accepts wildcard tokens in `subject`, because a JetStream API subject can end with a filter.
+   * accepts wildcard tokens in `subject`, because a JetStream API subject can end with a filter. Only the embedded
+   * server sends `headers`, a whole header block, and returns those of the reply.
    */
   request(
     subject: string,
@@ -138,6 +139,7 @@ export interface MessageBus {
     timeout: Millis,
     further?: FurtherReplies,
     provenance?: Provenance,
+    headers?: string,
   ): Promise<BusReply>;
 
   /**
@@ -193,6 +195,12 @@ export interface MessageBus {
 
   /** Calls `listener` when more NATS servers have become reachable. There is one listener. */
   onTopology?(listener: () => void): void;
+
+  /**
+   * Calls `listener` soon after another server has announced interest in a subject below `prefix`, as it does when a link
+   * to it comes up. Returns a function that ends the calls.
+   */
+  onRemoteInterest?(prefix: string, listener: () => void): () => void;
 
   /**
    * Opens a bus in another account. It shares this bus's batch ends and backpressure. It neither sends nor receives while

@@ -49,6 +49,7 @@ const FORWARDED = [
   "claim",
   "requester",
   "onTopology",
+  "onRemoteInterest",
 ];
 
 const encoder = new TextEncoder();
@@ -129,11 +130,12 @@ export class UserBus implements MessageBus {
     timeout: Millis,
     further?: FurtherReplies,
     provenance: Provenance = REPLY,
+    headers?: string,
   ): Promise<BusReply> {
     if (!this.#permits(encoder.encode(subject), this.#isJetStreamClient)) {
       return Promise.resolve({ kind: "no responders" });
     }
-    return this.#inner.request(subject, payload, timeout, further, provenance);
+    return this.#inner.request(subject, payload, timeout, further, provenance, headers);
   }
 
   flush(): Promise<void> {

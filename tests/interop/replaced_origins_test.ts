@@ -166,3 +166,34 @@ for (const [version, path] of Object.entries(versions)) {
     }
   });
 }
+
+for (const [version, path] of Object.entries(versions)) {
+  if (!isAtLeast(path, 15)) continue;
+  for (const isOwnOrigin of [true, false]) {
+    const name = `a source ${
+      isOwnOrigin ? "on" : "of"
+    } nats-server (${version}) knows a recreated origin by its identity`;
+    scenario(name, async (fixture) => {
+      const { hub, site } = await connected(fixture, path, STREAM_API);
+      const [origin, copy] = isOwnOrigin ? [hub, site] : [site, hub];
+      const { streams, consumers } = await jetstreamManager(origin.connection);
+      const publish = async (count: number) => {
+        for (let i = 0; i < count; i++) await jetstream(origin.connection).publish("o", "x");
+      };
+      const create = async (count: number) => {
+        // The limit refuses the consumers of a survey.
+        await origin.add({ name: "O", subjects: ["o"], max_consumers: 1 });
+        await consumers.add("O", { durable_name: "w", ack_policy: "explicit" });
+        await publish(count);
+      };
+      await create(2);
+      await copy.add({ name: "C", sources: [{ name: "O", domain: origin.name }] });
+      await copy.until("C", "messages", 2);
+      await copy.kill(true);
+      await streams.delete("O");
+      await create(3);
+      await copy.start();
+      await copy.until("C", "messages", 5);
+    });
+  }
+}

@@ -67,7 +67,7 @@ export function timeKey(origin: string): string {
 }
 
 /** Returns the latest origin time of the messages that were copied; 0 if that is not known. */
-export function lastOriginTime({ stream, lastTimestamp }: Channel, origin: string): Micros {
+function lastOriginTime({ stream, lastTimestamp }: Channel, origin: string): Micros {
   if (stream?.config.mirror !== undefined) return microsFromNanos(lastTimestamp);
   return stream?.origins.get(timeKey(origin)) ?? 0;
 }
@@ -148,8 +148,48 @@ export function copiesRange(
   };
 }
 
-export function wasRestarted({ origins }: Stream, origin: string): boolean {
-  return origins.get(origin) === 0 || origins.has(restartedKey(origin));
+/** How far a stream has copied one origin. Only this folder knows the keys under which that is stored. */
+export interface CopyProgress {
+  /** The last origin sequence that is stored; 0 if there is none. */
+  readonly position: Sequence;
+  /** The latest origin time of the copied messages; 0 if that is not known. */
+  readonly time: Micros;
+  readonly atPosition: CopiedTime;
+  /** The creation time of the stream that the position refers to; 0 if that is not known. */
+  readonly created: Micros;
+  /** The checksum of that stream's `Nats-Stream-Identity`; 0 if that is not known. */
+  readonly identity: number;
+  /** The source has started over, so its configured start no longer applies. */
+  readonly wasRestarted: boolean;
+}
+
+export function copyProgress(channel: StreamChannel, origin: string): CopyProgress {
+  const { origins } = channel.stream;
+  return {
+    position: origins.get(origin) ?? 0,
+    time: lastOriginTime(channel, origin),
+    atPosition: timeAtPosition(channel, origin),
+    created: origins.get(createdKey(origin)) ?? 0,
+    identity: origins.get(createdKey(identityKey(origin))) ?? 0,
+    wasRestarted: origins.get(origin) === 0 || origins.has(restartedKey(origin)),
+  };
+}
+
+export type OriginIdentity = Pick<CopyProgress, "created" | "identity">;
+
+/** An identity is stored as the creation time of this key, so that nodes of earlier releases store it too. */
+function identityKey(origin: string): string {
+  return `${origin}/identity`;
+}
+
+/** Returns the operations that record what is new about an origin. */
+export function identifications(channel: StreamChannel, origin: string, found: OriginIdentity): IdentifyOrigin[] {
+  const known = copyProgress(channel, origin);
+  const common = { kind: "identify origin", channel: channel.name, incarnation: channel.incarnation } as const;
+  return [
+    ...found.created === known.created ? [] : [{ ...common, origin, created: found.created }],
+    ...found.identity === known.identity ? [] : [{ ...common, origin: identityKey(origin), created: found.identity }],
+  ];
 }
 
 export function restartSource(context: Context, operation: RestartSource): Outcome {
@@ -174,7 +214,7 @@ export function restartSource(context: Context, operation: RestartSource): Outco
 }
 
 /** Returns the key in `Stream.origins` of the creation time of the stream that the position refers to. */
-export function createdKey(origin: string): string {
+function createdKey(origin: string): string {
   return `${origin}/created`;
 }
 

@@ -29,19 +29,19 @@ export {
   type CopiedTime,
   copiesRange,
   copyMark,
-  createdKey,
+  type CopyProgress,
+  copyProgress,
+  identifications,
   identifyOrigin,
-  lastOriginTime,
   type Micros,
   microsFromNanos,
+  type OriginIdentity,
   recordOrigins,
   type RecoveredCopy,
   restartSource,
   restoreOrigins,
   restoreSourcePosition,
   setUntimedPosition,
-  timeAtPosition,
-  wasRestarted,
 } from "./mirror_positions.ts";
 export { firstRefusalOfBatch } from "./batch_check.ts";
 export { mayEndInTornBatch } from "./batch_recovery.ts";

@@ -3,13 +3,20 @@
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { BusReply, BusSubscription, FurtherReplies, Inbound, MessageBus } from "../../../ports/message_bus.ts";
+import { decodeText } from "../../../protocol/bytes/text.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Provenance } from "../../../protocol/provenance.ts";
 
 const encoder = new TextEncoder();
 
 interface RequestingBus extends Pick<MessageBus, "connected" | "subscribe"> {
-  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array, provenance?: Provenance): boolean;
+  sendRequest(
+    subject: Uint8Array,
+    reply: Uint8Array,
+    payload: Uint8Array,
+    provenance?: Provenance,
+    headers?: string,
+  ): boolean;
 }
 
 export class BusRequests {
@@ -36,6 +43,7 @@ export class BusRequests {
     timeout: Millis,
     further?: FurtherReplies,
     provenance?: Provenance,
+    headers?: string,
   ): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
     this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#replied(message));
@@ -50,7 +58,7 @@ export class BusRequests {
       };
       this.#waiting.set(token, settle);
       const reply = encoder.encode(this.#inbox + token);
-      if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload, provenance)) {
+      if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload, provenance, headers)) {
         settle({ kind: "no responders" });
       }
     });
@@ -77,7 +85,9 @@ export class BusRequests {
     for (let i = from; i < message.subjectEnd; i++) token += String.fromCharCode(message.buffer[i]!);
     const settle = this.#waiting.get(token);
     if (settle === undefined) return;
-    if (message.noResponders) settle({ kind: "no responders" });
-    else settle({ kind: "reply", payload: message.buffer.slice(message.payloadStart, message.payloadEnd) });
+    if (message.noResponders) return settle({ kind: "no responders" });
+    const { buffer, headersStart, payloadStart, payloadEnd } = message;
+    const headers = headersStart < payloadStart && { headers: decodeText(buffer, headersStart, payloadStart) };
+    settle({ kind: "reply", payload: buffer.slice(payloadStart, payloadEnd), ...headers });
   }
 }

@@ -3,13 +3,14 @@
  * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
  */
 import { byteText } from "../../../protocol/bytes/byte_text.ts";
-import { copyBytes } from "../../../protocol/bytes/bytes.ts";
+import { copyBytes, joined } from "../../../protocol/bytes/bytes.ts";
 import { type Account, RecentSubject } from "../delivery/mod.ts";
 import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
 import { admits, BusSubscription } from "./bus_subscription.ts";
 import { claim } from "./claims.ts";
 import { copyOf, emptyInbound, isNoResponders, noRespondersAt } from "./inbound_message.ts";
+import { InterestWatch } from "./interest_watch.ts";
 import { Message } from "../messages/message.ts";
 import type {
   BusReply,
@@ -83,6 +84,7 @@ export class InProcessBus implements MessageBus, Target {
   #scheduled = false;
   #batchEnded: (() => void) | undefined;
   #topologyChanged: (() => void) | undefined;
+  #interestWatch: InterestWatch | undefined;
   #open = true;
   /** Whether the last published message had a recipient. */
   #heard = false;
@@ -209,8 +211,15 @@ export class InProcessBus implements MessageBus, Target {
   }
 
   /** For {@link BusRequests}. A JetStream API subject can end with a filter, so it may have wildcard tokens. */
-  sendRequest(subject: Uint8Array, reply: Uint8Array, payload: Uint8Array, provenance?: Provenance): boolean {
-    return this.#send(provenance, subject, reply, payload, 0, payload.length, 0, none, isPattern);
+  sendRequest(
+    subject: Uint8Array,
+    reply: Uint8Array,
+    payload: Uint8Array,
+    provenance?: Provenance,
+    headers = "",
+  ): boolean {
+    const all = headers === "" ? payload : joined([latin1Bytes(utf8(headers)), payload]);
+    return this.#send(provenance, subject, reply, all, 0, all.length, all.length - payload.length, none, isPattern);
   }
 
   request(
@@ -219,8 +228,9 @@ export class InProcessBus implements MessageBus, Target {
     timeout: Millis,
     further?: FurtherReplies,
     provenance?: Provenance,
+    headers?: string,
   ): Promise<BusReply> {
-    return this.#requests.request(subject, payload, timeout, further, provenance);
+    return this.#requests.request(subject, payload, timeout, further, provenance, headers);
   }
 
   caughtUp(subject: Uint8Array): Promise<void> | undefined {
@@ -263,6 +273,12 @@ export class InProcessBus implements MessageBus, Target {
     this.#topologyChanged = listener;
   }
 
+  onRemoteInterest(prefix: string, listener: () => void): () => void {
+    this.#interestWatch ??= new InterestWatch(this.#host.clock);
+    if (this.#open) this.#account.remoteWatchers.add(this.#interestWatch);
+    return this.#interestWatch.add(utf8(prefix), listener);
+  }
+
   /** Moves the subscriptions to the host's current account, unless this is a branch, and suspends or resumes them. */
   enterAccount(): void {
     const isBranch = this.#root !== this;
@@ -271,6 +287,8 @@ export class InProcessBus implements MessageBus, Target {
     if (!this.#open || (account === this.#account && suspended === this.#suspended)) return;
     this.#suspended = suspended;
     this.#account.removeAll(this.#subscriptions);
+    const watch = this.#interestWatch;
+    if (watch !== undefined && this.#account.remoteWatchers.delete(watch)) account.remoteWatchers.add(watch);
     this.#account = account;
     for (const subscription of this.#subscriptions) this.#register(subscription);
   }
@@ -291,6 +309,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#open = false;
     this.#account.removeAll(this.#subscriptions);
     this.#subscriptions.clear();
+    if (this.#interestWatch !== undefined) this.#account.remoteWatchers.delete(this.#interestWatch);
     this.#waiting.length = 0;
     this.#requests.abandon();
     if (this.#root === this) this.#host.turn.offEnd(this.#atEnd);

@@ -36,6 +36,7 @@ import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
 import { apiPrefixes, routeOf } from "./api_subjects.ts";
 import { type HeldPull, RequestReplay } from "./request_replay.ts";
+import { identityHeaders, identityIn } from "../mirror/stream_identity.ts";
 import { sendStatus } from "../statuses.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
 import { replyFrom } from "../../../protocol/provenance.ts";
@@ -80,6 +81,16 @@ export interface ApiRequest {
   readonly isLenient?: boolean | undefined;
   /** The requester may not publish to the destination in its configuration. */
   readonly isClientsOnly?: boolean;
+  /** The value of `Nats-Stream-Identity`. */
+  readonly streamIdentity?: string | undefined;
+}
+
+/** JSON leaves a symbol out. */
+const HEADERS = Symbol("headers");
+
+/** Adds the stream's identity to a successful reply. */
+export function withIdentity(reply: ApiReply, identity: string): ApiReply {
+  return reply === undefined || isApiError(reply) ? reply : { ...reply, [HEADERS]: identityHeaders(identity) };
 }
 
 /** A JSON reply, or `undefined` if the handler has replied by other means. */
@@ -245,7 +256,11 @@ export class Api {
     const text = size > JSON_LENGTH_MAX ? "" : decodeText(buffer, payloadStart, payloadEnd).trim();
     const client = this.#advisories.clientOf(route?.operation.replyType);
     const headers = message.headersStart === payloadStart ? "" : decodeText(buffer, message.headersStart, payloadStart);
-    const options = { isLenient: this.#deps.isLenient, isClientsOnly: headers.includes(`\n${CLIENTS_ONLY_HEADER}:`) };
+    const options = {
+      streamIdentity: headers === "" ? undefined : identityIn(headers),
+      isLenient: this.#deps.isLenient,
+      isClientsOnly: headers.includes(`\n${CLIENTS_ONLY_HEADER}:`),
+    };
     const request = { names: route?.names ?? [], text, reply, subject, client, ...options };
     const rejection = route?.isWellFormed === true
       ? payloadRejection(size, text) ?? levelRejection(headers, route.operation, text)
@@ -380,12 +395,13 @@ export class Api {
   #publish(type: string, { names, reply, subject = "", text, client }: ApiRequest, result: object): void {
     const { bus, journal, natsName } = this.#deps;
     const response = this.#jsonOf(type, result);
-    const bytes = encoder.encode(response);
+    const headers = HEADERS in result ? String(result[HEADERS]) : "";
+    const bytes = encoder.encode(headers + response);
     const stored = "message" in result ? result.message as { readonly subject: string } : undefined;
     const provenance = stored && replyFrom(names[0] ?? "", byteTextOf(stored.subject));
     // A stored message in base64, or a long list, may exceed max_payload. nats-server sends such replies too.
-    if (bytes.length <= bus.maxPayload) bus.publish(reply, bytes, 0, bytes.length, provenance);
-    else bus.publishAs!(reply, reply, NONE, bytes, 0, 0, bytes.length, provenance);
+    if (headers === "" && bytes.length <= bus.maxPayload) bus.publish(reply, bytes, 0, bytes.length, provenance);
+    else bus.publishAs!(reply, reply, NONE, bytes, 0, headers.length, bytes.length, provenance);
     // The audit advisory must not reveal messages to its subscribers.
     if (stored !== undefined) return;
     this.#advisories.audit({
@@ -416,10 +432,12 @@ function payloadRejection(size: number, text: string): Rejection | undefined {
     : { error: invalidJson(new SyntaxError(refusal)), status: "400 Bad Request" };
 }
 
-/** A nats-server asks for its own API level when it creates the consumer of a mirror or source, which this server can feed. */
+/** A nats-server asks for its own API level when it creates or resets the consumer of a mirror or source. */
 function levelRejection(headers: string, { replyType }: ApiOperation, text: string): Rejection | undefined {
   const required = /\nNats-Required-Api-Level: *(\S+)/.exec(headers)?.[1];
   if (required === undefined || !exceedsApiLevel(required)) return undefined;
-  const isForOrigin = replyType.startsWith("consumer_") && /"(direct|sourcing)": *true/i.test(text);
+  const isForOrigin = replyType === "consumer_reset_response"
+    ? identityIn(headers) !== undefined
+    : replyType.startsWith("consumer_") && /"(direct|sourcing)": *true/i.test(text);
   return isForOrigin ? undefined : { error: ApiErrors.apiLevelRequired, status: "412 Required Api Level" };
 }

@@ -20,7 +20,7 @@ import {
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import { generatedConsumerName } from "../../../protocol/jetstream/unique_names.ts";
 import type { Operation, Start } from "../../../protocol/operations/operations.ts";
-import { type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
+import { andThen, type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
 import {
   allConsumersOf,
   type Consumer,
@@ -32,11 +32,12 @@ import {
   SubjectPatterns,
 } from "../../../streaming/mod.ts";
 import { withinAckLimit, withinConsumerLimit } from "../limits/account_quota.ts";
-import { type ApiReply, type ApiRequest, fieldsOf, isApiError } from "./api.ts";
+import { type ApiReply, type ApiRequest, fieldsOf, isApiError, withIdentity } from "./api.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
 import { refusalByVersion } from "../errors.ts";
 import { prepareCount } from "../read/message_search.ts";
 import { isDurableSourcing, type NamedConfig, planSourcing, sourcingConfig } from "../mirror/mirror_consumers.ts";
+import { identityMismatch, identityOf } from "../mirror/stream_identity.ts";
 import { historyOf } from "../mirror/origin_history.ts";
 import { refusalOfReplicatedConsumer } from "../limits/replicated_assets.ts";
 import { sharedGroups } from "./shared_groups.ts";
@@ -84,7 +85,11 @@ export function createConsumer(
     const createFrom = (read: ConsumerConfig | ApiError) => {
       const config = isApiError(read) ? read : withinLimits(deps, channel, read, given);
       if (isApiError(config)) return config;
-      return createOn(deps, channel, { name, action, config: withAudience(config, request.isClientsOnly === true) });
+      const asked = { name, action, config: withAudience(config, request.isClientsOnly === true) };
+      if (config.direct !== true && config.sourcing !== true) return createOn(deps, channel, asked);
+      const identity = identityOf(channel.stream);
+      if ((request.streamIdentity || identity) !== identity) return identityMismatch(identity);
+      return andThen(createOn(deps, channel, asked), (reply) => withIdentity(reply, identity));
     };
     const read = runInSlices(steps, deps.clock);
     return isLater(read) ? read.then(createFrom) : createFrom(read);

@@ -9,7 +9,8 @@ import {
 import type { Operation } from "../../../protocol/operations/operations.ts";
 import type { Awaitable, Sequence } from "../../../protocol/units.ts";
 import { ackFloorOf, type Consumer, consumerInUse, type StreamChannel } from "../../../streaming/mod.ts";
-import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, optionsOf } from "./api.ts";
+import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, optionsOf, withIdentity } from "./api.ts";
+import { identityOf } from "../mirror/stream_identity.ts";
 import { asBegun, commitOn, type ConsumerDependencies, infoOf, keyOf, settingOf } from "./consumer_commits.ts";
 import { createConsumer } from "./consumer_creation.ts";
 import { refusalByVersion } from "../errors.ts";
@@ -160,7 +161,8 @@ async function reset(
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   deps.services.restarted(consumer);
-  return { ...infoOf(deps, channel, asBegun({ ...consumer, begunAt: sequence - 1 })), reset_seq: sequence };
+  const reply = { ...infoOf(deps, channel, asBegun({ ...consumer, begunAt: sequence - 1 })), reset_seq: sequence };
+  return request.streamIdentity === undefined ? reply : withIdentity(reply, identityOf(channel.stream));
 }
 
 /** Deletes the consumer, unless its group currently has STAN members. */

@@ -1,7 +1,7 @@
 /** Decides whether messages that an origin holds under copied sequences are those that were copied. */
 import type { Sequence } from "../../../protocol/units.ts";
-import type { Micros } from "../../../streaming/mod.ts";
-import type { CopyProgress, Verdict } from "./origin_check.ts";
+import type { CopyProgress, Micros } from "../../../streaming/mod.ts";
+import type { Verdict } from "./origin_check.ts";
 import { type HeldMessage, isNewer, isOtherMessage, isSameMessage } from "./origin_history.ts";
 
 /** A field is `undefined` if the copy does not have the origin's value. */

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import type { HeldMessage } from "./origin_history.ts";
 import { type CopyFingerprint, verdictOfMessages } from "./copy_evidence.ts";
-import type { CopyProgress, Verdict } from "./origin_check.ts";
+import type { CopyProgress } from "../../../streaming/mod.ts";
+import type { Verdict } from "./origin_check.ts";
 
 /** The copy has reached message 6, which is from second 60. */
 const PROGRESS: CopyProgress = {
+  identity: 0,
   position: 6,
   wasRestarted: false,
   time: 60e6,

@@ -21,17 +21,18 @@ import {
   type Reply,
   timeIn,
 } from "./mirror_protocol.ts";
+import type { CopyProgress } from "../../../streaming/mod.ts";
 import {
   acksOtherSubjects,
   beginsTooEarly,
   type Continuation,
   continuationOf,
-  type CopyProgress,
   droppedCount,
   durableStart,
   type Lookup,
   overlaps,
   type Verdict,
+  verdictOfIdentity,
   verdictOfInfo,
 } from "./origin_check.ts";
 import {
@@ -39,7 +40,6 @@ import {
   type ClientDependencies,
   type ConsumerIdentity,
   inboxOf,
-  NO_CONSUMER,
   OriginClient,
   type WantedConsumer,
 } from "./origin_client.ts";
@@ -94,7 +94,7 @@ export class OriginApi {
     this.predecessors = new Predecessors(own, origin, identity.name, identity.metadata);
   }
 
-  get client(): Pick<OriginClient, "deleteConsumer" | "whenDrained" | "abandon" | "hasTwoLinks"> {
+  get client(): Pick<OriginClient, "deleteConsumer" | "whenDrained" | "probeNow" | "abandon" | "hasTwoLinks"> {
     return this.#client;
   }
 
@@ -176,7 +176,10 @@ export class OriginApi {
     if (history === undefined) {
       if (!isOverlapping) return "incomparable";
       const sight = (start: SurveyStart) => this.#client.sight(start);
-      return this.#origin.consumer === undefined ? surveyOrigin(position, atPosition, sight) : "unverified";
+      const surveyed = this.#origin.consumer === undefined
+        ? await surveyOrigin(position, atPosition, sight)
+        : "unverified";
+      return verdictOfIdentity(surveyed, consumer.identity, progress.identity);
     }
     if (isRecreated(history, position, time, created)) return "new stream";
     if (history.first > position) return "verified";
@@ -266,8 +269,7 @@ export class OriginApi {
     // The origin may export only the reset, so this request may fail.
     const present = consumerIn(await this.#client.request(subjectOf("CONSUMER.INFO"), undefined, CHECK_TIMEOUT), name);
     if (present?.isDurable === false) return NOT_FLOW_CONTROLLED;
-    const reply = await this.#client.reset(subjectOf("CONSUMER.RESET"));
-    const consumer = errorIn(reply) ?? consumerIn(reply, name) ?? NO_CONSUMER;
+    const consumer = await this.#client.reset(subjectOf("CONSUMER.RESET"));
     if ("err_code" in consumer) return consumer;
     return consumer.isDurable ? { consumer, inbox } : NOT_FLOW_CONTROLLED;
   }

@@ -20,6 +20,12 @@ export interface Probe {
   readonly payload: Uint8Array;
 }
 
+export interface Probes {
+  cancel(): void;
+  /** Sends the next round without waiting for its time. */
+  sendNow(): void;
+}
+
 export interface ProbeDependencies {
   readonly bus: MessageBus;
   readonly clock: Clock;
@@ -34,7 +40,7 @@ export function sendProbes(
   { bus, clock, throttle }: ProbeDependencies,
   { subjects, payload }: Probe,
   ended: (index: number, roundTrip: Millis) => void,
-): Cancel {
+): Probes {
   let isActive = true;
   let cancelTimer: Cancel | undefined;
   const cancel = () => {
@@ -48,15 +54,18 @@ export function sendProbes(
     cancel();
     ended(index, clock.now() - sentAt);
   };
-  const send = (round: number) =>
+  let round = 0;
+  const sendNow = () =>
     throttle.run(() => {
       if (!isActive) return false;
+      cancelTimer?.();
+      round++;
       // Every nth round waits 2n intervals, for n = 1, 2, 4, …, so any delay is covered with few open requests.
       const timeout = Math.min(2 * INTERVAL * (round & -round), REPLY_DELAY_MAX);
       subjects.forEach((subject, index) => void ask(subject, index, timeout));
-      cancelTimer = clock.wakeAt(clock.now() + INTERVAL, () => send(round + 1));
+      cancelTimer = clock.wakeAt(clock.now() + INTERVAL, sendNow);
       return true;
     });
-  send(1);
-  return cancel;
+  sendNow();
+  return { cancel, sendNow };
 }

@@ -1,8 +1,10 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
+import { crc32 } from "node:zlib";
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { JETSTREAM_NATS_VERSION } from "../../../protocol/nats_version.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
+import { identityIn } from "./stream_identity.ts";
 
 export const HEARTBEAT: Millis = 5_000;
 /** The origin deletes an ephemeral consumer that has had no subscriber for this long. */
@@ -48,6 +50,8 @@ export interface OriginConsumer {
   readonly natsVersion: string;
   /** Its subject filters; none means all subjects. */
   readonly filters: readonly string[];
+  /** The checksum of the stream's identity; 0 unless the reply has one. */
+  readonly identity: number;
   /** Absent unless the origin's reply has it. */
   readonly history: OriginHistory | undefined;
   /** The origin stream's last sequence; absent unless the reply has it. */
@@ -140,7 +144,7 @@ export function errorIn({ error }: Reply): ApiError | undefined {
  * An origin that implements sourcing makes the consumer durable or appends a suffix to `requestedName`. Older
  * nats-servers drop the `sourcing` field. Only the first release of this server echoes the field and does neither.
  */
-export function consumerIn(reply: Reply, requestedName: string): OriginConsumer | undefined {
+export function consumerIn(reply: Reply, requestedName: string, headers = ""): OriginConsumer | undefined {
   const { name } = reply;
   if (typeof name !== "string") return undefined;
   const config = objectIn(reply.config);
@@ -157,6 +161,7 @@ export function consumerIn(reply: Reply, requestedName: string): OriginConsumer 
     pending: countIn(reply.num_pending),
     natsVersion: natsVersionIn(config),
     filters: textsIn(config.filter_subjects ?? [config.filter_subject]),
+    identity: crc32(identityIn(headers) ?? ""),
     history: historyIn(objectIn(reply.stream_history)),
     originLast: last === undefined ? undefined : countIn(last),
     previousTime: timeIn(previousTime) || undefined,

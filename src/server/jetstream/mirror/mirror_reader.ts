@@ -1,18 +1,18 @@
 /** Reads the origin of a mirror or source in sessions, and starts another one after every failure. */
 import { type Cancel, type Clock, sleep } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
+import { assert } from "../../../protocol/assert.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { refusalOfExternalApi } from "../../../protocol/jetstream/streams/sources.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
-import { microsFromNanos } from "../../../streaming/mod.ts";
+import { type CopyProgress, microsFromNanos } from "../../../streaming/mod.ts";
 import type { MessageSink } from "./message_sink.ts";
-import { OriginApi } from "./mirror_origin.ts";
+import { type Connection, OriginApi } from "./mirror_origin.ts";
 import { failure, NEW_MIRROR, type OriginConsumer, originFilters } from "./mirror_protocol.ts";
 import { MirrorSession, type OriginStatus, type SessionDependencies } from "./mirror_session.ts";
-import type { CopyProgress } from "./origin_check.ts";
 import { CHECK_TIMEOUT, type ConsumerIdentity } from "./origin_client.ts";
-import { missedCount, type OriginHistory } from "./origin_history.ts";
+import { missedCount } from "./origin_history.ts";
 import { RecentCopies } from "./recent_copies.ts";
 import type { RequestThrottle } from "./request_throttle.ts";
 
@@ -24,9 +24,6 @@ const REMOVAL_TIMEOUT: Millis = 3_600_000;
 const CHECKS_MAX = 15;
 const NO_INFO = failure("timeout: the origin does not reply to STREAM.INFO");
 const NOT_IDENTIFIED = failure("the origin's creation time could not be stored");
-const TWO_LINKS = failure(
-  "the origin's messages arrive twice: give its server one remote for this cluster, with all URLs",
-);
 const TWO_ORIGINS = failure("two servers reply for the origin: stop one of them, or give it another domain");
 
 export interface ReaderDependencies {
@@ -53,7 +50,9 @@ export class MirrorReader {
   #session: MirrorSession | undefined;
   /** The ephemeral consumer of the previous session, if it could block the next one. */
   #staleConsumer: string | undefined;
+  /** Set between two attempts. */
   #timer: Cancel | undefined;
+  #unwatch: Cancel | undefined;
   /** Incremented by `stop`, so that replies and callbacks of earlier sessions are ignored. */
   #epoch = 0;
   #isClosed = false;
@@ -90,12 +89,25 @@ export class MirrorReader {
 
   /** Why nothing is being read, or not reliably. */
   get problem(): ApiError | undefined {
-    return this.#api.client.hasTwoLinks ? TWO_LINKS : this.status.error ?? this.status.objection;
+    return this.status.error ?? this.status.objection;
   }
 
   /** Starts a session after the sink's position. */
   start(): void {
-    this.#throttled(() => void this.#connect());
+    const epoch = this.#epoch;
+    const { external } = this.#origin;
+    this.#unwatch = external && this.#deps.bus.onRemoteInterest?.(external.api, () => this.#originReturned());
+    // The messages of a former reader may still be waiting.
+    this.#sink.whenStored(() => epoch === this.#epoch && this.#throttled(() => void this.#connect()));
+  }
+
+  /** A link to the origin has come up, so no backoff, heartbeat or probe is waited for. */
+  #originReturned(): void {
+    if (this.#isClosed) return;
+    this.#retryAfter = RETRY_FIRST;
+    if (this.#timer !== undefined) this.#startAfter(0);
+    this.#api.client.probeNow();
+    this.#session?.probe();
   }
 
   async #connect(): Promise<void> {
@@ -130,10 +142,10 @@ export class MirrorReader {
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
     this.isUnidentified = consumer.history === undefined;
     if (continuation.warns) this.#sink.unverified(position);
-    const isRecorded = consumer.history === undefined ||
-      await this.#record(consumer.history, connection.dropped, progress);
+    const isRecorded = await this.#record(connection, progress);
     if (epoch !== this.#epoch) return;
     if (!isRecorded) return this.reconnect(NOT_IDENTIFIED);
+    assert(this.#session === undefined, "an origin has one session at a time");
     this.#session = new MirrorSession(this.#sessionDependencies, connection, progress, continuation.isVerified);
   }
 
@@ -144,11 +156,10 @@ export class MirrorReader {
   }
 
   get #progress(): CopyProgress {
-    const { position, originTime: time, originCreated: created, wasRestarted } = this.#sink;
+    const { progress } = this.#sink;
     // A stream with the rules of an earlier release does not record the exact time.
-    const recent = this.#recent.timeOf(position);
-    const atPosition = recent === undefined ? this.#sink.timeAtPosition : { time: recent, kind: "exact" } as const;
-    return { position, time, created, wasRestarted, atPosition };
+    const time = this.#recent.timeOf(progress.position);
+    return time === undefined ? progress : { ...progress, atPosition: { time, kind: "exact" } };
   }
 
   get #sessionDependencies(): SessionDependencies {
@@ -160,18 +171,19 @@ export class MirrorReader {
     };
   }
 
-  /** Reports the messages that the origin has removed, and stores its creation time. Returns false if that has failed. */
-  async #record(history: OriginHistory, dropped: number, { position, created }: CopyProgress): Promise<boolean> {
+  /** Reports the messages that the origin has removed, and stores its identity. Returns false if that has failed. */
+  async #record({ consumer, dropped }: Connection, { position, created }: CopyProgress): Promise<boolean> {
+    const { history, identity } = consumer;
+    if (history === undefined) return this.#sink.identify({ created, identity });
     // The removed messages need not have matched a filter.
     const isWhole = this.#origin.consumer === undefined && originFilters(this.#origin).every((each) => each === ">");
     if (isWhole) this.#sink.missed(Math.max(dropped, missedCount(history, position, created)));
-    const found = microsFromNanos(history.created);
-    return found === created || await this.#sink.identify(found);
+    return this.#sink.identify({ created: microsFromNanos(history.created), identity });
   }
 
   /** The origin was recreated. A source copies it from its beginning, but a mirror has used those sequences. */
   async #followNewStream(consumer: OriginConsumer, epoch: number): Promise<void> {
-    const problem = `the origin stream was recreated after message ${this.#sink.position}`;
+    const problem = `the origin stream was recreated after message ${this.#sink.progress.position}`;
     if (this.#sink.isMirror) return this.reconnect(failure(`${problem}: ${NEW_MIRROR}`));
     const startsLate = consumer.isDurable && consumer.start > 1 && this.#origin.consumer === undefined;
     const isKept = startsLate && !await this.#api.discardConsumer();
@@ -198,7 +210,7 @@ export class MirrorReader {
     await this.#sink.restart();
     if (epoch !== this.#epoch) return;
     this.status.objection = undefined;
-    this.reconnect(this.#sink.position === 0 ? undefined : failure(problem));
+    this.reconnect(this.#sink.progress.position === 0 ? undefined : failure(problem));
   }
 
   /** Copies the origin from its beginning. Returns why that is not possible now. */
@@ -211,12 +223,13 @@ export class MirrorReader {
     const problem = isReached ? "the position was not reset: try again" : "the origin does not reply: connect it first";
     if (isReached) await this.#restart(problem, epoch);
     else this.reconnect(this.status.error);
-    return isReached && this.#sink.position === 0 ? undefined : problem;
+    return isReached && this.#sink.progress.position === 0 ? undefined : problem;
   }
 
   #startAfter(delay: Millis): void {
     const { clock } = this.#deps;
-    this.#timer = clock.wakeAt(clock.now() + delay, () => this.start());
+    this.#timer?.();
+    this.#timer = clock.wakeAt(clock.now() + delay, () => this.#throttled(() => void this.#connect()));
   }
 
   /** Runs `act` within the stream's rate limit, unless `stop` is called first. */
@@ -232,6 +245,7 @@ export class MirrorReader {
   /** Stops permanently. */
   close(): void {
     this.#isClosed = true;
+    this.#unwatch?.();
     this.stop();
     this.#api.predecessors.stop();
   }
@@ -239,6 +253,7 @@ export class MirrorReader {
   stop(): void {
     this.#epoch++;
     this.#timer?.();
+    this.#timer = undefined;
     this.#api.client.abandon();
     this.#session?.close();
     this.#session = undefined;
@@ -251,7 +266,7 @@ export class MirrorReader {
     const epoch = this.#epoch;
     this.#sink.whenStored(() => {
       if (epoch !== this.#epoch) return;
-      const hasProgressed = this.#sink.position > this.#lastPosition;
+      const hasProgressed = this.#sink.progress.position > this.#lastPosition;
       const delay = hasProgressed ? 0 : this.#retryAfter;
       this.#retryAfter = hasProgressed ? RETRY_FIRST : Math.min(2 * delay, RETRY_LAST);
       this.#startAfter(delay);

@@ -1,5 +1,6 @@
 /**
  * Receives the deliveries of one consumer on the origin, from its creation or reset until the first failure.
+ * `session_rules.ts` decides on each, and this class performs the decisions.
  *
  * Invariants:
  * - Messages are passed on in ascending order, and a sequence is skipped only if the origin has no matching message there.
@@ -12,12 +13,12 @@
 import { crc32 } from "node:zlib";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
-import { required } from "../../../protocol/assert.ts";
+import { assert, required } from "../../../protocol/assert.ts";
 import { decodeText } from "../../../protocol/bytes/text.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { shellWord } from "../../../protocol/shell_word.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
-import { microsFromNanos } from "../../../streaming/mod.ts";
+import { type CopyProgress, microsFromNanos } from "../../../streaming/mod.ts";
 import { verdictOfMessages } from "./copy_evidence.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
 import type { Connection, OriginApi } from "./mirror_origin.ts";
@@ -25,20 +26,19 @@ import {
   ackHeaders,
   apiSubject,
   deliveryIn,
-  type DeliveryInfo,
   failure,
   HEARTBEAT,
   type OriginConsumer,
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
-import type { CopyProgress } from "./origin_check.ts";
 import { type HeldMessage, isSameMessage } from "./origin_history.ts";
 import type { RecentCopies } from "./recent_copies.ts";
+import { DoubledDeliveries } from "./doubled_deliveries.ts";
+import { decideDelivery, decideRepeats, decideStatus, nextSequence, type SessionState } from "./session_rules.ts";
 import { PUBLISH } from "../../../protocol/provenance.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
-const HEARTBEAT_OR_FLOW_CONTROL = 100;
 const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`);
 const NO_FLOW_CONTROL = failure("flow control replies do not reach the origin: import or allow $JS.FC.>");
 const UNREADABLE = failure("the copies of the origin's repeated messages cannot be read");
@@ -87,33 +87,28 @@ export class MirrorSession {
   /** The copy's progress when the session began. */
   readonly #progress: CopyProgress;
   readonly #subscription: BusSubscription;
-  /** The origin's messages up to the position are the copied ones. */
-  readonly #isVerified: boolean;
+  readonly #state: SessionState;
   /** The deliveries up to the position that have no evidence yet. The consumer's `max_ack_pending` bounds their number. */
   #repeats: HeldMessage[] = [];
-  /** The last delivery that was accepted. Its `sequence` never decreases. */
-  #last: Pick<DeliveryInfo, "sequence" | "number" | "pending">;
   /** The sequence in the last ack. */
   #acked: Sequence = 0;
-  /** The subject of the last flow control request. */
-  #lastFlowSubject: string | undefined;
   /** The flow control request whose reply waits for the sink. */
   #openFlowSubject: string | undefined;
   /** Set while only heartbeats repeat the last request. `isDrained`: the reply has had the time to reach the origin. */
   #stall: { readonly cancel: Cancel; isDrained: boolean } | undefined;
-  /** Heartbeats are overdue, and the origin is being probed. */
-  #isSilent = false;
+  /** The origin is being probed, and the session ends unless something arrives before the reply. */
+  #cancelProbe: Cancel | undefined;
   #cancelWatch: Cancel;
-  /** What has arrived while a gap or the repeats are being checked. */
-  #held: Event[] | undefined;
-  #isClosed = false;
+  /** What has arrived in the phase `checking`. */
+  readonly #held: Event[] = [];
+  #doubled: DoubledDeliveries | undefined;
 
   constructor(deps: SessionDependencies, { consumer, inbox }: Connection, progress: CopyProgress, isVerified: boolean) {
     const { status } = this.#deps = deps;
     this.#consumer = consumer;
     this.#progress = progress;
-    this.#isVerified = isVerified;
-    this.#last = { sequence: 0, number: 0, pending: consumer.pending };
+    const last = { sequence: 0, number: 0, pending: consumer.pending };
+    this.#state = { consumer, position: progress.position, isVerified, phase: "copying", last, flowSubject: undefined };
     if (status.error !== NO_FLOW_CONTROL && status.error !== WITHHELD) status.error = undefined;
     if (isVerified) status.objection = undefined;
     deps.recent.forgetBefore(consumer.sequence);
@@ -129,29 +124,40 @@ export class MirrorSession {
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.#state.phase = "closed";
     this.#cancelWatch();
+    this.#cancelProbe?.();
     this.#endStall();
     this.#subscription.unsubscribe();
   }
 
+  /** Finds out whether the consumer still delivers, without waiting for a heartbeat. */
+  probe(error?: ApiError): void {
+    const { api, reconnect } = this.#deps;
+    this.#cancelProbe ??= api.client.whenDrained(() => reconnect(error));
+  }
+
+  get #isClosed(): boolean {
+    return this.#state.phase === "closed";
+  }
+
   #watch(): Cancel {
-    const { clock, status, api, reconnect } = this.#deps;
+    const { clock, status } = this.#deps;
     const deadline = () => (status.heardAt ?? 0) + SILENCE_MAX;
     return clock.wakeAt(deadline(), () => {
-      this.#isSilent = clock.now() >= deadline();
-      if (this.#isSilent) status.error = SILENT;
-      this.#cancelWatch = this.#isSilent ? api.client.whenDrained(() => reconnect(SILENT)) : this.#watch();
+      if (clock.now() < deadline()) this.#cancelWatch = this.#watch();
+      else this.probe(status.error = SILENT);
     });
   }
 
   #receive(message: Inbound): void {
     const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
-    const { clock, status, reconnect } = this.#deps;
+    const { clock, status, reconnect, api: { client } } = this.#deps;
     if (this.#isClosed) return;
     status.heardAt = clock.now();
-    if (this.#isSilent) {
-      this.#isSilent = false;
+    if (this.#cancelProbe !== undefined) {
+      this.#cancelProbe();
+      this.#cancelProbe = undefined;
       status.error = undefined;
       this.#cancelWatch();
       this.#cancelWatch = this.#watch();
@@ -162,6 +168,10 @@ export class MirrorSession {
     }
     const info = deliveryIn(reply);
     if (info === undefined) return reconnect(failure("the origin sent a malformed ack subject"));
+    if (client.hasTwoLinks) {
+      this.#doubled ??= new DoubledDeliveries(this.#consumer, (name) => void client.deleteConsumer(name));
+    }
+    if (this.#doubled?.isSurplus(reply, info.consumer) === true) return;
     this.#handle({
       ...info,
       subject: buffer.slice(subjectStart, subjectEnd),
@@ -172,62 +182,58 @@ export class MirrorSession {
 
   #handle(event: Event): void {
     if (this.#isClosed) return;
-    if (this.#held !== undefined) this.#held.push(event);
+    if (this.#state.phase === "checking") this.#held.push(event);
     else if ("sequence" in event) this.#handleDelivery(event);
     else this.#handleStatus(event);
   }
 
   #release(): void {
-    const held = this.#held ?? [];
-    this.#held = undefined;
-    for (const event of held) this.#handle(event);
+    assert(this.#state.phase === "checking", "only a check holds events back");
+    this.#state.phase = "copying";
+    for (const event of this.#held.splice(0)) this.#handle(event);
   }
 
   #handleDelivery(message: OriginMessage): void {
     const { recent, reconnect } = this.#deps;
-    const [consumer, { position }, last] = [this.#consumer, this.#progress, this.#last];
     this.#endStall();
-    // A delivery was lost in transit, or the origin has a new leader.
-    if (message.number !== last.number + 1) return this.#missedDelivery();
-    if (message.sequence <= last.sequence && consumer.isDurable) {
-      // The origin may have been restored during this session. The next one looks for evidence.
-      if (!isSameMessage(message.time, { time: recent.timeOf(message.sequence) ?? 0 })) return reconnect();
+    switch (decideDelivery(this.#state, message, recent.timeOf(message.sequence) ?? 0)) {
+      case "store":
+        return this.#store(message);
+      case "skip":
+        return this.#accept(message);
+      case "repeat":
+        return this.#addRepeat(message);
+      case "check repeats":
+        this.#held.push(message);
+        return void this.#checkRepeats(true);
+      case "check gap":
+        return void this.#checkGap(message);
+      case "lost":
+        return this.#missedDelivery();
+      case "origin ends early": {
+        const problem =
+          `the origin delivers sequence ${message.sequence}, but ${this.#state.position} is already stored here`;
+        return reconnect(failure(`${problem}: the origin stream was recreated or restored`));
+      }
+      case "reconnect":
+        return reconnect();
     }
-    if (message.sequence <= position) return this.#handleRepeat(message);
-    if (this.#repeats.length > 0) return void this.#checkRepeats(true, [message]);
-    const expected = Math.max(last.sequence, position || consumer.sequence) + 1;
-    if (!consumer.mayReorder || message.sequence <= expected) return this.#accept(message);
-    // Such an origin reorders once flow control has stalled it, and a new consumer starts with an open window.
-    if (this.#lastFlowSubject !== undefined) return reconnect();
-    // Before that it skips only messages that it cannot send, which makes the pending count drop by more than one.
-    if (message.pending === last.pending - 1) return this.#accept(message);
-    void this.#verifyGap(expected, message);
   }
 
-  #handleRepeat(message: OriginMessage): void {
+  #addRepeat(message: OriginMessage): void {
     const { sequence, time, subject } = message;
-    const { position } = this.#progress;
-    // An origin that has not reached the start sequence yet delivers from its end.
-    if (sequence < this.#consumer.start) {
-      const problem = `the origin delivers sequence ${sequence}, but ${position} is already stored here`;
-      return this.#deps.reconnect(failure(`${problem}: the origin stream was recreated or restored`));
-    }
-    const needsEvidence = !this.#isVerified && sequence > this.#last.sequence;
     this.#accept(message);
-    if (!needsEvidence) return;
+    this.#state.phase = "repeating";
     const checksum = crc32(message.payload.subarray(message.data));
     this.#repeats.push({ sequence, time, subject: decodeText(subject, 0, subject.length), checksum });
-    if (sequence === position) void this.#checkRepeats(true, []);
+    if (sequence === this.#state.position) void this.#checkRepeats(true);
   }
 
-  /**
-   * Looks for evidence that the last of the repeats was copied. `isComplete`: the origin has no further message up to the
-   * position. Otherwise it waits for acks, and a source would repeat any number of messages.
-   */
-  async #checkRepeats(isComplete: boolean, held: Event[]): Promise<void> {
+  /** Looks for evidence that the last of the repeats was copied. For `isComplete` see {@link decideRepeats}. */
+  async #checkRepeats(isComplete: boolean): Promise<void> {
     const { origin, sink, status, recent, reconnect, restored } = this.#deps;
     const { position, atPosition } = this.#progress;
-    this.#held = held;
+    this.#state.phase = "checking";
     const [first, last] = [required(this.#repeats[0], "a repeat"), required(this.#repeats.at(-1), "a repeat")];
     const known = last.sequence === position ? atPosition.time : recent.timeOf(last.sequence) ?? 0;
     // The search for the earlier ones can be long.
@@ -236,13 +242,17 @@ export class MirrorSession {
     if (this.#isClosed) return;
     if (stored === undefined) return reconnect(UNREADABLE);
     const verdict = verdictOfMessages(compared, { known, stored, isMirror: sink.isMirror }, this.#progress);
-    if (verdict === "verified") {
+    const decision = decideRepeats(verdict, isComplete, sink.isMirror);
+    if (decision === "continue") {
       this.#repeats = [];
       status.objection = undefined;
       return this.#release();
     }
-    if (verdict === "reused") return restored(`and has reused sequences up to ${last.sequence}`);
-    if (isComplete && !sink.isMirror) return restored(`to before message ${position}`);
+    if (decision === "restored") {
+      return restored(
+        verdict === "reused" ? `and has reused sequences up to ${last.sequence}` : `to before message ${position}`,
+      );
+    }
     const reset = `${apiSubject(origin, "CONSUMER.RESET")}.${this.#consumer.name}`;
     status.objection = failure(
       `nothing shows that the origin's messages ${first.sequence} to ${position} are the copied ones. Unless the origin ` +
@@ -251,31 +261,34 @@ export class MirrorSession {
     reconnect();
   }
 
-  /** Accepts the message if the origin confirms that it has no matching message from `from` up to this one. */
-  async #verifyGap(from: Sequence, message: OriginMessage): Promise<void> {
+  /** Accepts the message if the origin confirms that it has no matching message in the gap before it. */
+  async #checkGap(message: OriginMessage): Promise<void> {
     const { api, status, reconnect } = this.#deps;
-    this.#held = [];
-    const next = await api.nextSequence(from);
+    this.#state.phase = "checking";
+    const next = await api.nextSequence(nextSequence(this.#state));
     if (this.#isClosed) return;
     if (typeof next !== "number") return reconnect(next);
     if (next < message.sequence) {
       return reconnect(failure(`the origin has message ${next} but does not deliver it: upgrade its server`));
     }
-    if (!this.#isSilent) status.error = undefined;
-    this.#accept(message);
+    if (this.#cancelProbe === undefined) status.error = undefined;
+    this.#store(message);
     this.#release();
   }
 
-  #accept(message: OriginMessage): void {
-    const { sink, status, recent } = this.#deps;
-    const { sequence, number, pending } = message;
-    if (sequence <= this.#last.sequence) {
-      this.#last = { ...this.#last, number };
-      return;
-    }
-    this.#last = { sequence, number, pending };
-    status.pending = pending;
-    if (sequence <= this.#progress.position || sequence < this.#consumer.start) return;
+  #accept({ sequence, number, pending }: OriginMessage): void {
+    const { last } = this.#state;
+    assert(number === last.number + 1, "no delivery is left out");
+    this.#state.last = sequence > last.sequence ? { sequence, number, pending } : { ...last, number };
+    if (sequence > last.sequence) this.#deps.status.pending = pending;
+  }
+
+  #store(message: OriginMessage): void {
+    const { sink, recent } = this.#deps;
+    const { sequence } = message;
+    assert(sequence > this.#state.position, "only a message after the position is stored");
+    assert(this.#repeats.length === 0, "a new message follows only verified ones");
+    this.#accept(message);
     this.#missesNothing();
     if (!this.#consumer.isDurable) recent.forgetBefore(sequence);
     recent.add(sequence, microsFromNanos(message.time));
@@ -294,26 +307,26 @@ export class MirrorSession {
     if (status.error === WITHHELD) status.error = undefined;
   }
 
-  #handleStatus({ code, lastNumber, lastSequence, flowSubject }: Status): void {
+  #handleStatus(received: Status): void {
     const { status, reconnect } = this.#deps;
-    if (code === 0) return;
-    if (code !== HEARTBEAT_OR_FLOW_CONTROL) return reconnect();
-    if ((lastNumber ?? this.#last.number) !== this.#last.number) return this.#missedDelivery();
-    // The consumer of a restored origin can have the same number by chance, and an ack would move it too far.
-    if (this.#consumer.isDurable && (lastSequence ?? Infinity) < this.#last.sequence) return reconnect();
-    if (flowSubject !== (this.#lastFlowSubject ?? flowSubject) || flowSubject === undefined) {
+    const { flowSubject, lastNumber } = received;
+    const decision = decideStatus(this.#state, received);
+    if (decision === "ignore") return;
+    if (decision === "reconnect") return reconnect();
+    if (decision === "lost") return this.#missedDelivery();
+    if (flowSubject !== (this.#state.flowSubject ?? flowSubject) || flowSubject === undefined) {
       this.#endStall();
       if (status.error === NO_FLOW_CONTROL) status.error = undefined;
     }
-    if (flowSubject !== undefined) return this.#handleFlowRequest(flowSubject, lastNumber !== undefined);
-    if (lastNumber === undefined) return;
-    if (this.#repeats.length > 0) return void this.#checkRepeats(this.#last.pending === 0, []);
-    // The origin is idle and not stalled, so whatever was pending has left it.
-    status.pending = 0;
-    this.#missesNothing();
+    if (decision === "check repeats") return void this.#checkRepeats(this.#state.last.pending === 0);
+    if (decision === "idle") {
+      status.pending = 0;
+      return this.#missesNothing();
+    }
+    this.#reply(required(flowSubject, "a flow control subject"), lastNumber !== undefined, decision === "acknowledge");
   }
 
-  #handleFlowRequest(flowSubject: string, isHeartbeat: boolean): void {
+  #reply(flowSubject: string, isHeartbeat: boolean, acks: boolean): void {
     const { bus, api, sink, status, recent, reconnect } = this.#deps;
     const { isDurable } = this.#consumer;
     if (flowSubject === this.#openFlowSubject) return;
@@ -323,10 +336,10 @@ export class MirrorSession {
       status.error = NO_FLOW_CONTROL;
     }
     // The origin makes a new request only after it has got the previous reply.
-    if (flowSubject !== this.#lastFlowSubject) recent.forgetBefore(this.#acked);
-    this.#lastFlowSubject = this.#openFlowSubject = flowSubject;
-    const last = this.#last;
-    const acks = isDurable && last.sequence > 0 && this.#repeats.length === 0;
+    if (flowSubject !== this.#state.flowSubject) recent.forgetBefore(this.#acked);
+    this.#state.flowSubject = this.#openFlowSubject = flowSubject;
+    const last = this.#state.last;
+    assert(!acks || this.#repeats.length === 0, "no unverified message is acknowledged");
     sink.whenStored(() => {
       if (this.#isClosed) return;
       if (this.#openFlowSubject === flowSubject) this.#openFlowSubject = undefined;
@@ -334,9 +347,10 @@ export class MirrorSession {
       if (acks) {
         const headers = encoder.encode(ackHeaders(last));
         this.#acked = last.sequence;
-        bus.publishAs!(to, to, NONE, headers, 0, headers.length, headers.length, PUBLISH);
+        assert(bus.publishAs !== undefined, "JetStream runs on a bus with headers");
+        bus.publishAs(to, to, NONE, headers, 0, headers.length, headers.length, PUBLISH);
       } else bus.publish(to, NONE, 0, 0, PUBLISH);
-      const isStillStalled = isHeartbeat && this.#last === last && this.#lastFlowSubject === flowSubject;
+      const isStillStalled = isHeartbeat && this.#state.last === last && this.#state.flowSubject === flowSubject;
       if (!isStillStalled || this.#stall !== undefined) return;
       // The probe follows the reply, so a heartbeat that arrives after its answer was sent in spite of the reply.
       const stall = { isDrained: false, cancel: api.client.whenDrained(() => void (stall.isDrained = true)) };

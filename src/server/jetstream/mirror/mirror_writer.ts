@@ -8,6 +8,7 @@ import { type Clock, sleep } from "../../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../../ports/journal.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
+import { assert, required } from "../../../protocol/assert.ts";
 import {
   type ApiError,
   ApiErrors,
@@ -24,14 +25,12 @@ import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import {
   asStream,
   type Channel,
-  type CopiedTime,
-  createdKey,
-  lastOriginTime,
+  type CopyProgress,
+  copyProgress,
+  identifications,
   type Machine,
-  type Micros,
+  type OriginIdentity,
   type Stream,
-  timeAtPosition,
-  wasRestarted,
 } from "../../../streaming/mod.ts";
 import type { StreamWrite, StreamWrites } from "../../publish/mod.ts";
 import type { MessageStores } from "../read/stored_copy.ts";
@@ -57,6 +56,14 @@ const MISSED_LIFETIME: Millis = 3_600_000;
 /** nats-server's error codes for a mirror and a source that cannot read their origin. */
 const MIRROR_FAILED = 10029;
 const SOURCE_FAILED = 10045;
+/** The progress of a deleted stream. */
+const UNKNOWN = {
+  time: 0,
+  atPosition: { time: 0, kind: "lower bound" },
+  created: 0,
+  identity: 0,
+  wasRestarted: false,
+} as const;
 
 export interface WriterDependencies extends MessageStores {
   readonly writes: StreamWrites;
@@ -74,7 +81,8 @@ export class MirrorWriter implements MessageSink {
   readonly #deps: WriterDependencies;
   readonly #channel: string;
   readonly #origin: StreamSource;
-  readonly #reader: MirrorReader;
+  #read: ReadOrigin;
+  #reader: MirrorReader;
   readonly #created: Nanos;
   /** The name of its consumer on the origin. */
   readonly consumerName: string;
@@ -91,6 +99,8 @@ export class MirrorWriter implements MessageSink {
   #missed = { position: 0, count: 0, earlier: 0, at: -Infinity };
   /** The last position at which the copy has continued without evidence of its origin. */
   #unverified = { position: 0, at: -Infinity };
+  /** Set during the commit of a restart. A session that began then would skip messages up to the former position. */
+  #restarting: Promise<void> | undefined;
   #isWriting = false;
   #isStopped = false;
   /** The last request to start over. A command repeats its request until it has a reply. */
@@ -103,9 +113,10 @@ export class MirrorWriter implements MessageSink {
     this.#origin = origin;
     const { stream } = asStream(deps.machine.state.channels.get(channel));
     this.#created = stream.created;
-    this.position = stream.origins.get(sourceKey(origin)) ?? 0;
+    this.position = this.#applied.position;
     this.consumerName = identity.name;
-    this.#reader = new MirrorReader(deps, { ...copy, origin: resumedOrigin(stream, origin) }, this);
+    this.#read = { ...copy, origin: resumedOrigin(stream, origin) };
+    this.#reader = new MirrorReader(deps, this.#read, this);
   }
 
   start(): void {
@@ -117,6 +128,16 @@ export class MirrorWriter implements MessageSink {
     this.#reader.close();
   }
 
+  /** Applies the settings that are no part of the origin's key. The consumer on the origin stays. */
+  update(configured: StreamSource): void {
+    const origin = this.#stream && resumedOrigin(this.#stream, configured);
+    if (origin === undefined || JSON.stringify(origin) === JSON.stringify(this.#read.origin)) return;
+    this.#reader.close();
+    this.#read = { ...this.#read, origin };
+    this.#reader = new MirrorReader(this.#deps, this.#read, this);
+    this.#reader.start();
+  }
+
   /** Stops, and deletes the consumer on the origin. */
   retire(done: () => void): void {
     this.#isStopped = true;
@@ -124,6 +145,7 @@ export class MirrorWriter implements MessageSink {
   }
 
   push(message: OriginMessage): void {
+    assert(message.sequence > (this.#queue.at(-1)?.sequence ?? 0), "messages are queued in ascending order");
     this.#queue.push(message);
     if (this.#isWriting) return;
     this.#isWriting = true;
@@ -131,19 +153,21 @@ export class MirrorWriter implements MessageSink {
   }
 
   whenStored(callback: () => void): void {
+    if (this.#restarting !== undefined) return void this.#restarting.then(() => this.whenStored(callback));
     const last = this.#queue.at(-1);
     if (last === undefined) callback();
     else this.#waiters.push({ sequence: last.sequence, callback });
   }
 
-  get originTime(): Micros {
-    const channel = this.#deps.machine.state.channels.get(this.#channel);
-    return channel === undefined ? 0 : lastOriginTime(channel, sourceKey(this.#origin));
+  get progress(): CopyProgress {
+    return { ...this.#applied, position: this.position };
   }
 
-  get timeAtPosition(): CopiedTime {
-    const channel = this.#deps.machine.state.channels.get(this.#channel);
-    return channel === undefined ? { time: 0, kind: "lower bound" } : timeAtPosition(channel, sourceKey(this.#origin));
+  get #applied(): CopyProgress {
+    const channel = this.#stream && this.#deps.machine.state.channels.get(this.#channel);
+    return channel === undefined
+      ? { ...UNKNOWN, position: this.position }
+      : copyProgress(asStream(channel), sourceKey(this.#origin));
   }
 
   async findCopies(sequences: readonly Sequence[]): Promise<StoredCopies | undefined> {
@@ -151,16 +175,8 @@ export class MirrorWriter implements MessageSink {
     return channel && this.#stream && await findCopies(this.#deps, asStream(channel), this.#origin, sequences);
   }
 
-  get originCreated(): Micros {
-    return this.#stream?.origins.get(createdKey(sourceKey(this.#origin))) ?? 0;
-  }
-
   get isMirror(): boolean {
     return this.#stream?.config.mirror !== undefined;
-  }
-
-  get wasRestarted(): boolean {
-    return this.#stream !== undefined && wasRestarted(this.#stream, sourceKey(this.#origin));
   }
 
   async restart(): Promise<void> {
@@ -169,6 +185,9 @@ export class MirrorWriter implements MessageSink {
     const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
     if (channel === undefined || stream === undefined || !allSupport(journal, Feature.originTimes)) return;
     const source = { channel: channel.name, incarnation: channel.incarnation, origin: sourceKey(this.#origin) };
+    assert(!this.isMirror, "a mirror holds each sequence once");
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#restarting = promise;
     try {
       await journal.commit([{ kind: "restart source", ...source, position }]);
     } catch (error) {
@@ -176,6 +195,8 @@ export class MirrorWriter implements MessageSink {
       if (!(error instanceof NotCommitted)) throw error;
     }
     this.#advance();
+    if (this.#restarting === promise) this.#restarting = undefined;
+    resolve();
     if (this.position > 0) return;
     this.#unverified = { position: 0, at: -Infinity };
     log.warn(
@@ -184,14 +205,14 @@ export class MirrorWriter implements MessageSink {
     );
   }
 
-  async identify(created: Micros): Promise<boolean> {
+  async identify(found: OriginIdentity): Promise<boolean> {
     const { machine, journal } = this.#deps;
     const channel = machine.state.channels.get(this.#channel);
     if (channel === undefined || this.#stream === undefined) return false;
-    if (!allSupport(journal, Feature.originIdentities)) return true;
-    const source = { channel: channel.name, incarnation: channel.incarnation, origin: sourceKey(this.#origin) };
+    const operations = identifications(asStream(channel), sourceKey(this.#origin), found);
+    if (operations.length === 0 || !allSupport(journal, Feature.originIdentities)) return true;
     try {
-      await journal.commit([{ kind: "identify origin", ...source, created }]);
+      await journal.commit(operations);
     } catch (error) {
       if (!(error instanceof NotCommitted)) throw error;
       return false;
@@ -273,7 +294,7 @@ export class MirrorWriter implements MessageSink {
       if (channel === undefined || stream === undefined) break;
       const { operations, oversized } = this.#nextBatch(stream);
       if (operations.length === 0) {
-        this.#rejectOversized(oversized!);
+        this.#rejectOversized(required(oversized, "the reason for an empty batch"));
         continue;
       }
       const before = this.position;
@@ -328,10 +349,10 @@ export class MirrorWriter implements MessageSink {
   }
 
   #advance(): void {
-    const position = this.position = this.#stream?.origins.get(sourceKey(this.#origin)) ?? this.position;
+    const position = this.position = this.#applied.position;
     const stored = this.#queue.findIndex(({ sequence }) => sequence > position);
     this.#queue = stored < 0 ? [] : this.#queue.slice(stored);
-    while (this.#waiters.length > 0 && this.#waiters[0]!.sequence <= position) this.#waiters.shift()!.callback();
+    while ((this.#waiters[0]?.sequence ?? Infinity) <= position) this.#waiters.shift()?.callback();
   }
 
   /** Reads the origin again later: by then the limit may be raised, or the message deleted there. */

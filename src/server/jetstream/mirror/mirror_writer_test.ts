@@ -97,6 +97,7 @@ Deno.test("an origin that reports no history is asked for its end and for the me
     [[1, 2, 3], "1970-01-01T00:00:00.000002Z", /^$/],
     [[3], "1970-01-01T00:00:01Z", /^$/],
     [[1, 2, 3], "1970-01-01T00:00:01Z", /message 2 is not the one that is stored here/],
+    [[2, 3], "1970-01-01T00:00:01Z", /message 2 is not the one that is stored here/],
     [[1], undefined, /ends before message 2/],
   ] as const;
   for (const [held, time, expected] of cases) {

@@ -1,5 +1,6 @@
 /** Runs the mirrors and sources of all streams while this server leads. */
 import type { Cancel } from "../../../ports/clock.ts";
+import { required } from "../../../protocol/assert.ts";
 import { sourceKey, type StreamConfig, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { StepBudget, type Steps } from "../../../protocol/steps.ts";
 import type { Machine, Stream, StreamChannel } from "../../../streaming/mod.ts";
@@ -78,7 +79,10 @@ export class Mirrors {
     const wanted = yield* this.#wantedOrigins(channel, budget);
     for (const [key, writer] of writers) {
       const id = copyId(key, writer.consumerName);
-      if (!wanted.delete(id)) {
+      const kept = wanted.get(id);
+      wanted.delete(id);
+      if (kept !== undefined) writer.update(kept.origin);
+      else {
         writers.delete(key);
         this.#removing.set(id, writer);
         writer.retire(() => this.#removing.delete(id));
@@ -133,7 +137,10 @@ export class Mirrors {
     const wanted: WantedOrigins = new Map();
     const origins = this.#originsOf(channel);
     if (origins.length === 0) return wanted;
-    const identityOf = consumerIdentities(this.#streamOf(channel)!, this.#deps.domain);
+    const identityOf = consumerIdentities(
+      required(this.#streamOf(channel), "a stream with origins"),
+      this.#deps.domain,
+    );
     for (const origin of origins) {
       const identity = identityOf(origin);
       wanted.set(copyId(sourceKey(origin), identity.name), { origin, identity });

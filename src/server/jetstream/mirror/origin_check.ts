@@ -9,7 +9,7 @@ import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts"
 
 import { covers } from "../../../protocol/subjects/subjects.ts";
 import type { Nanos, Sequence } from "../../../protocol/units.ts";
-import type { CopiedTime, Micros } from "../../../streaming/mod.ts";
+import type { CopyProgress } from "../../../streaming/mod.ts";
 
 import { type ConsumerRequest, failure, type OriginConsumer, type Reply, textsIn } from "./mirror_protocol.ts";
 import {
@@ -19,15 +19,6 @@ import {
   isSameMessage,
   type OriginHistory,
 } from "./origin_history.ts";
-
-/** How far a stream has copied its origin. */
-export interface CopyProgress extends Pick<ConsumerRequest, "position" | "wasRestarted"> {
-  /** The latest origin time of the copied messages; 0 if that is not known. */
-  readonly time: Micros;
-  readonly atPosition: CopiedTime;
-  /** The creation time of the stream that the position refers to; 0 if that is not known. */
-  readonly created: Micros;
-}
 
 /** What an origin shows of the copied sequences. */
 export type Verdict =
@@ -72,6 +63,14 @@ export function verdictOfInfo({ history, last, held }: Evidence, progress: CopyP
   if (last < position) return "shorter";
   if (isOtherMessage(held.time, atPosition)) return "reused";
   return held.isMissing || held.time !== undefined ? "incomparable" : "unverified";
+}
+
+/**
+ * For an origin that withholds its info. A restored stream or a rebuilt mirror can have a new identity and the same
+ * messages, so a message that was compared takes precedence.
+ */
+export function verdictOfIdentity(surveyed: Verdict, found: number, known: number): Verdict {
+  return surveyed !== "verified" && found > 0 && known > 0 && found !== known ? "new stream" : surveyed;
 }
 
 export type Continuation =

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { consumerIn, type OriginConsumer } from "./mirror_protocol.ts";
-import { continuationOf, type CopyProgress, droppedCount } from "./origin_check.ts";
+import type { CopyProgress } from "../../../streaming/mod.ts";
+import { continuationOf, droppedCount, verdictOfIdentity } from "./origin_check.ts";
 
 const PROGRESS = { position: 5, wasRestarted: false } as CopyProgress;
 const QUEUE = { retention: "workqueue", subjects: ["a.*"] };
@@ -34,4 +35,14 @@ Deno.test("a filter stops a copy only where nats-server 2.14 could delete other 
     assert.deepEqual([kindOf(consumer, { ...QUEUE, subjects: ["a.b"] }), kindOf(consumer, {}, true)], ["read", "read"]);
   }
   for (const consumer of [OWN, consumerOn("2.15.3")]) assert.equal(kindOf(consumer, QUEUE), "read");
+});
+
+Deno.test("another identity means a new stream, unless a message was verified or an identity is unknown", () => {
+  assert.deepEqual([verdictOfIdentity("unverified", 1, 2), verdictOfIdentity("verified", 1, 2)], [
+    "new stream",
+    "verified",
+  ]);
+  for (const [found, known] of [[1, 1], [0, 1], [1, 0]] as const) {
+    assert.equal(verdictOfIdentity("unverified", found, known), "unverified");
+  }
 });

@@ -5,7 +5,7 @@ import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { type ProbeDependencies, REPLY_DELAY_MAX, sendProbes } from "./mirror_probes.ts";
+import { type ProbeDependencies, type Probes, REPLY_DELAY_MAX, sendProbes } from "./mirror_probes.ts";
 import {
   apiSubject,
   consumerIn,
@@ -20,6 +20,7 @@ import {
   type Reply,
 } from "./mirror_protocol.ts";
 import { holdRequest, type Sighting, surveyRequest, type SurveyStart, type TemporaryRequest } from "./origin_survey.ts";
+import { identityHeaders } from "./stream_identity.ts";
 import { PUBLISH } from "../../../protocol/provenance.ts";
 
 /** The time that an origin has to handle a request, without the time on the link. */
@@ -29,7 +30,9 @@ export const CHECK_TIMEOUT: Millis = 2_000;
 /** A second server may have a much slower link than the first. */
 const OTHER_REPLIES_TIME: Millis = 120_000;
 const OTHER_REPLIES_MAX = 8;
-export const NO_CONSUMER = failure("the origin's reply names no consumer");
+/** It expects no identity, because a restored stream with a new one may have all the copied messages. */
+const ASKS_IDENTITY = identityHeaders("");
+const NO_CONSUMER = failure("the origin's reply names no consumer");
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 /** It names no stream, so it creates no consumer. */
@@ -59,6 +62,7 @@ export class OriginClient {
   readonly #identity: ConsumerIdentity;
   /** Each ends the wait for one reply. */
   readonly #waits = new Set<Cancel>();
+  readonly #probes = new Set<Probes>();
   /** Which of the {@link createSubjects} is tried first. */
   #form = 0;
   #roundTrip: Millis = 0;
@@ -78,7 +82,8 @@ export class OriginClient {
 
   /** Waits for as long as the link may be slow: see `mirror_probes.ts`. */
   async request(subject: string, body?: object, timeout = TIMEOUT): Promise<Reply> {
-    return parsed(subject, await this.#exchange(subject, body, timeout));
+    const sent = this.#deps.bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, undefined, PUBLISH);
+    return parsed(subject, await this.#await(subject, sent, timeout));
   }
 
   /** Fails after a fixed time, whatever the state of the link. */
@@ -94,18 +99,17 @@ export class OriginClient {
       const subject = forms[this.#form] ?? "";
       const body = createRequest({ ...wanted, ...(this.#form > 0 && { name }), roundTrip: this.#roundTrip });
       const sentAt = this.#deps.clock.now();
-      const received = await this.#exchange(subject, body, TIMEOUT, this.#otherServers);
+      const received = await this.#attach(subject, body);
       this.#roundTrip = received.kind === "reply" ? this.#deps.clock.now() - sentAt : 0;
       if (received.kind === "no responders" && --left > 0) continue;
       if (received.kind === "no responders") this.#form = 0;
-      const reply = parsed(received.kind === "no responders" ? forms.join(" or ") : subject, received);
-      return errorIn(reply) ?? consumerIn(reply, this.#identity.name) ?? NO_CONSUMER;
+      return this.#consumerIn(received.kind === "no responders" ? forms.join(" or ") : subject, received);
     }
   }
 
   /** Resets the user's consumer. */
-  async reset(subject: string): Promise<Reply> {
-    return parsed(subject, await this.#exchange(subject, undefined, TIMEOUT, this.#otherServers));
+  async reset(subject: string): Promise<OriginConsumer | ApiError> {
+    return this.#consumerIn(subject, await this.#attach(subject));
   }
 
   /** Creates a consumer that makes an interest stream retain all its messages. It expires by itself. */
@@ -152,11 +156,22 @@ export class OriginClient {
     const first = this.#form;
     const subjects = [...forms.slice(first), ...forms.slice(0, first)];
     const payload = consumer === undefined ? CREATE_PROBE : RESET_PROBE;
-    return sendProbes(this.#deps, { subjects, payload }, (index, roundTrip) => {
+    const probes = sendProbes(this.#deps, { subjects, payload }, (index, roundTrip) => {
+      this.#probes.delete(probes);
       // A permission drops a request without a reply.
       this.#form = (first + index) % forms.length;
       callback(roundTrip);
     });
+    this.#probes.add(probes);
+    return () => {
+      this.#probes.delete(probes);
+      probes.cancel();
+    };
+  }
+
+  /** Repeats the open probes, which a former link may have lost. */
+  probeNow(): void {
+    for (const probes of this.#probes) probes.sendNow();
   }
 
   /** Stops waiting for replies. The calls in progress never return. */
@@ -164,19 +179,31 @@ export class OriginClient {
     for (const cancel of this.#waits) cancel();
   }
 
-  /** A server's reply precedes its first flow control request, so it arrives before anything is acknowledged there. */
-  get #otherServers(): FurtherReplies {
+  #consumerIn(subject: string, received: BusReply): OriginConsumer | ApiError {
+    const reply = parsed(subject, received);
+    const headers = received.kind === "reply" ? received.headers : undefined;
+    return errorIn(reply) ?? consumerIn(reply, this.#identity.name, headers) ?? NO_CONSUMER;
+  }
+
+  /**
+   * Sends the request that begins a session, and watches for further replies. A server's reply precedes its first flow
+   * control request, so it arrives before anything is acknowledged there.
+   */
+  #attach(subject: string, body?: object): Promise<BusReply> {
     const seen = new Set<string>();
-    const receive = (payload: Uint8Array) => {
+    const compare = (first: BusReply, payload: Uint8Array) => {
+      if ("err_code" in this.#consumerIn(subject, { kind: "reply", payload })) return;
+      if (first.kind === "reply") seen.add(decoder.decode(first.payload));
       const text = decoder.decode(payload);
       if (seen.has(text)) this.#repeatedAt = this.#deps.clock.now();
       if (this.hasTwoLinks || seen.size >= OTHER_REPLIES_MAX) return;
       seen.add(text);
-      if (consumerIn(parsed("", { kind: "reply", payload }), this.#identity.name) !== undefined) {
-        this.#deps.duplicated();
-      }
+      this.#deps.duplicated();
     };
-    return { duration: OTHER_REPLIES_TIME, receive };
+    const receive = (payload: Uint8Array) => void sent.then((first) => compare(first, payload));
+    const further: FurtherReplies = { duration: OTHER_REPLIES_TIME, receive };
+    const sent = this.#deps.bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, further, PUBLISH, ASKS_IDENTITY);
+    return this.#await(subject, sent, TIMEOUT);
   }
 
   #temporary(): { readonly subject: string; readonly request: TemporaryRequest } {
@@ -188,8 +215,8 @@ export class OriginClient {
   }
 
   /** A request times out only after the origin has answered a later probe. */
-  #exchange(subject: string, body: object | undefined, timeout: Millis, further?: FurtherReplies): Promise<BusReply> {
-    const { bus, clock, overdue } = this.#deps;
+  #await(subject: string, sent: Promise<BusReply>, timeout: Millis): Promise<BusReply> {
+    const { clock, overdue } = this.#deps;
     const { promise, resolve } = Promise.withResolvers<BusReply>();
     const end = () => {
       cancel();
@@ -207,7 +234,7 @@ export class OriginClient {
       });
     });
     this.#waits.add(end);
-    void bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, further, PUBLISH).then(settle);
+    void sent.then(settle);
     return promise;
   }
 }

@@ -22,11 +22,13 @@ async function reportsFor(replies: readonly object[]): Promise<[number, boolean]
   const client = new OriginClient(deps as unknown as ClientDependencies, { name: "O" }, { name: "c", metadata: {} });
   await client.reset("subject");
   for (const reply of replies) further?.receive(encoded(reply));
+  await Promise.resolve();
   return [servers, client.hasTwoLinks];
 }
 
 Deno.test("a further consumer shows a second server, an error nothing, and the same reply twice a second link", async () => {
   const second = { name: "c", ts: 2 };
+  assert.deepEqual(await reportsFor([{ name: "c", ts: 1 }, second]), [0, true]);
   assert.deepEqual(await reportsFor([second]), [1, false]);
   assert.deepEqual(await reportsFor([{ error: { code: 404 } }]), [0, false]);
   assert.deepEqual(await reportsFor([second, second, { name: "c", ts: 3 }]), [1, true]);
