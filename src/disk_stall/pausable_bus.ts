@@ -63,7 +63,9 @@ export class PausableBus implements MessageBus {
       this.onTopology = (listener) => inner.onTopology!(() => stall.enter(listener));
     }
     const watch = inner.onRemoteInterest?.bind(inner);
-    if (watch !== undefined) this.onRemoteInterest = (prefix, listener) => watch(prefix, () => stall.enter(listener));
+    if (watch !== undefined) {
+      this.onRemoteInterest = (prefix, listener) => watch(prefix, (isSole) => stall.enter(() => listener(isSole)));
+    }
     inner.onBatchEnd(() => {
       if (!stall.isOn) this.#batchEnded();
     });

@@ -198,9 +198,9 @@ export interface MessageBus {
 
   /**
    * Calls `listener` soon after another server has announced interest in a subject below `prefix`, as it does when a link
-   * to it comes up. Returns a function that ends the calls.
+   * to it comes up. `isSole`: no other link had that interest. Returns a function that ends the calls.
    */
-  onRemoteInterest?(prefix: string, listener: () => void): () => void;
+  onRemoteInterest?(prefix: string, listener: (isSole: boolean) => void): () => void;
 
   /**
    * Opens a bus in another account. It shares this bus's batch ends and backpressure. It neither sends nor receives while

@@ -182,7 +182,7 @@ for (const [version, path] of Object.entries(versions)) {
       };
       const create = async (count: number) => {
         // The limit refuses the consumers of a survey.
-        await origin.add({ name: "O", subjects: ["o"], max_consumers: 1 });
+        await origin.add({ name: "O", subjects: ["o"], max_consumers: isOwnOrigin ? -1 : 1 });
         await consumers.add("O", { durable_name: "w", ack_policy: "explicit" });
         await publish(count);
       };

@@ -273,7 +273,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#topologyChanged = listener;
   }
 
-  onRemoteInterest(prefix: string, listener: () => void): () => void {
+  onRemoteInterest(prefix: string, listener: (isSole: boolean) => void): () => void {
     this.#interestWatch ??= new InterestWatch(this.#host.clock);
     if (this.#open) this.#account.remoteWatchers.add(this.#interestWatch);
     return this.#interestWatch.add(utf8(prefix), listener);

@@ -9,14 +9,14 @@ const DELAY: Millis = 100;
 export class InterestWatch {
   readonly #clock: Clock;
   /** By prefix. */
-  readonly #listeners = new Map<string, Set<() => void>>();
+  readonly #listeners = new Map<string, Set<(isSole: boolean) => void>>();
   readonly #due = new Set<string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  add(prefix: ByteText, listener: () => void): Cancel {
+  add(prefix: ByteText, listener: (isSole: boolean) => void): Cancel {
     const listeners = this.#listeners.get(prefix) ?? new Set();
     this.#listeners.set(prefix, listeners.add(listener));
     return () => {
@@ -24,14 +24,14 @@ export class InterestWatch {
     };
   }
 
-  announced(subject: ByteText): void {
+  announced(subject: ByteText, isSole: boolean): void {
     for (let end = subject.indexOf("."); end > 0; end = subject.indexOf(".", end + 1)) {
       const prefix = subject.slice(0, end);
       if (!this.#listeners.has(prefix) || this.#due.has(prefix)) continue;
       this.#due.add(prefix);
       this.#clock.wakeAt(this.#clock.now() + DELAY, () => {
         this.#due.delete(prefix);
-        for (const listener of this.#listeners.get(prefix) ?? []) listener();
+        for (const listener of this.#listeners.get(prefix) ?? []) listener(isSole);
       });
     }
   }

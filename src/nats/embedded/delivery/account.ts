@@ -61,7 +61,7 @@ export class Account {
   readonly cache: SubjectCache<NatsSubscription, ServerLink>;
   readonly watchers = new Set<PlaceWatcher>();
   /** Each is told of every subject in which another server announces interest. */
-  readonly remoteWatchers = new Set<{ announced(subject: ByteText): void }>();
+  readonly remoteWatchers = new Set<{ announced(subject: ByteText, isSole: boolean): void }>();
   /** The number of connections on this server. */
   connections = 0;
   /** The number of leaf connections. They are included in `connections`. */
@@ -179,7 +179,9 @@ export class Account {
 
   addRemote(interest: RemoteInterest<ServerLink>): void {
     this.tree.insertRemote(interest);
-    for (const watcher of this.remoteWatchers) watcher.announced(interest.subject);
+    for (const watcher of this.remoteWatchers) {
+      watcher.announced(interest.subject, interest.place?.remotes.length === 1);
+    }
     this.#tellOfRemote(interest, interest.place!, 1);
     if (interest.route.relation !== "member") this.streams?.added(interest);
   }

@@ -89,25 +89,29 @@ export class MirrorReader {
 
   /** Why nothing is being read, or not reliably. */
   get problem(): ApiError | undefined {
-    return this.status.error ?? this.status.objection;
+    const { error, objection } = this.status;
+    // The second reply of one server with two links can arrive before a reply is repeated.
+    return error ?? (objection === TWO_ORIGINS && this.#api.client.hasTwoLinks ? undefined : objection);
   }
 
   /** Starts a session after the sink's position. */
   start(): void {
     const epoch = this.#epoch;
     const { external } = this.#origin;
-    this.#unwatch = external && this.#deps.bus.onRemoteInterest?.(external.api, () => this.#originReturned());
+    this.#unwatch = external &&
+      this.#deps.bus.onRemoteInterest?.(external.api, (isSole) => this.#originReturned(isSole));
     // The messages of a former reader may still be waiting.
     this.#sink.whenStored(() => epoch === this.#epoch && this.#throttled(() => void this.#connect()));
   }
 
   /** A link to the origin has come up, so no backoff, heartbeat or probe is waited for. */
-  #originReturned(): void {
+  #originReturned(isSole: boolean): void {
     if (this.#isClosed) return;
     this.#retryAfter = RETRY_FIRST;
     if (this.#timer !== undefined) this.#startAfter(0);
     this.#api.client.probeNow();
-    this.#session?.probe();
+    // A further link may lead to a second server with the origin's domain, which must not end a session that works.
+    if (isSole) this.#session?.probe();
   }
 
   async #connect(): Promise<void> {
