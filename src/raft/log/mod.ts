@@ -8,3 +8,4 @@ export { Reserve, RESERVE_BYTES } from "./reserve.ts";
 export { LogWriter } from "./log_writer.ts";
 export { identityInLog } from "./wal_identity.ts";
 export { SEGMENT_BYTES, Wal, type WalEntry } from "./wal.ts";
+export { RECORD_HEADER } from "./wal_format.ts";

@@ -16,6 +16,7 @@ import { URGENT_INTERVAL, UrgentSnapshots } from "./urgent_snapshots.ts";
 import { FileFailed, isShortage } from "../../ports/files.ts";
 import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 import { reportOversized } from "./oversized_state.ts";
+import { RECORD_HEADER } from "../log/mod.ts";
 
 export interface SnapshotterDependencies {
   readonly options: CheckedOptions;
@@ -38,6 +39,8 @@ export interface SnapshotterDependencies {
   failed(error: unknown): void;
 }
 
+/** The default thresholds exceed this size, so only lower ones can take snapshots of a smaller state sooner. */
+const SMALL_STATE = 256 * 1024;
 const RETRY_INTERVAL: Millis = 1000;
 /** A failed snapshot is retried after one second, with the interval doubling up to this limit. */
 const MAX_RETRY_INTERVAL: Millis = 60_000;
@@ -172,11 +175,17 @@ export class Snapshotter {
     this.#deps.directory.updateMember({ isStoreUnverified: false });
   }
 
-  /** Counts applied entries, and takes a snapshot when a threshold is reached. */
+  /**
+   * Counts applied entries. A snapshot is due once the log has reached a threshold and the last snapshot's size. Snapshots
+   * then write no more than the log, and a start replays no more than it restores.
+   */
   applied(entry: Entry, count: number, bytes: number): void {
     this.#entries += count;
     this.#bytes += bytes;
-    const isDue = this.#entries >= this.#entriesLimit || this.#bytes >= this.#bytesLimit ||
+    const { stateBytes } = this.#urgent;
+    const hasGrown = (this.#entries >= this.#entriesLimit || this.#bytes >= this.#bytesLimit) &&
+      (stateBytes < SMALL_STATE || this.#bytes + RECORD_HEADER * this.#entries >= stateBytes);
+    const isDue = hasGrown ||
       this.#deps.clock.now() >= this.#retryAt || this.#urgent.isDue;
     if (this.#isTaking || !isDue) return;
     void this.take(entry.index);

@@ -43,6 +43,11 @@ export class UrgentSnapshots {
     return !this.#deps.node.lowSpace.isLow && !this.#isAwaited && !this.#dropsPeak;
   }
 
+  /** The size of the newest snapshot. */
+  get stateBytes(): number {
+    return this.#stateBytes;
+  }
+
   check(): void {
     const { node, clock, directory } = this.#deps;
     const isRecent = clock.now() < this.#begunAt + URGENT_INTERVAL;
