@@ -38,6 +38,7 @@ import { memoryOfAccount } from "./account_memory.ts";
 import { overtake } from "./subscription_records.ts";
 import { QueueExpiry } from "./queue_expiry.ts";
 import { TopicOrder } from "./topic_order.ts";
+import type { SessionRecord } from "./records.ts";
 
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
@@ -51,6 +52,8 @@ export interface Beginning {
   readonly delay: Millis;
   /** Whether its predecessor has found the disk full. */
   readonly wasFull: boolean;
+  /** Its predecessor's {@link AccountBroker.unwritten}. */
+  readonly inherited: readonly SessionRecord[];
   readonly failed: (error: unknown) => void;
 }
 
@@ -68,6 +71,7 @@ export class AccountBroker {
   readonly #aborts = new Set<(error: unknown) => void>();
   readonly #deps: AccountDependencies;
   readonly #failed: Beginning["failed"];
+  readonly #inherited: Beginning["inherited"];
   #tasks: (() => Awaitable<void>)[] = [];
   #isRunning = false;
   #isClosed = false;
@@ -78,12 +82,18 @@ export class AccountBroker {
 
   constructor(deps: AccountDependencies, beginning: Beginning) {
     this.#deps = deps;
+    this.#inherited = beginning.inherited;
     this.#failed = (error) => this.#isClosed || beginning.failed(error);
     this.#schedule(() => this.#recover(beginning));
   }
 
   get isRecovered(): boolean {
     return this.#isRecovered;
+  }
+
+  /** See {@link Sessions.unwritten}. */
+  get unwritten(): readonly SessionRecord[] {
+    return this.#isRecovered ? this.#ready.sessions.unwritten : this.#inherited;
   }
 
   get memory(): number {
@@ -187,7 +197,7 @@ export class AccountBroker {
       captures: new Captures(deps, tap, log, this.#schedule),
       accepted: new Accepted(log, deps.clock),
     };
-    const sessions = new Sessions(parts);
+    const sessions = new Sessions(parts, this.#inherited);
     this.#handlers = {
       parts,
       sessions,

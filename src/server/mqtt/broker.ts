@@ -190,7 +190,7 @@ export class Broker implements MqttInspector {
     return name === this.#deps.accounts.streaming ? STREAMING_ACCOUNT : name;
   }
 
-  #open(account: string, delay: Millis, wasFull: boolean): Served {
+  #open(account: string, delay: Millis, wasFull: boolean, inherited: AccountBroker["unwritten"] = []): Served {
     const { machine, ready, clock } = this.#deps;
     const key = this.#keyOf(account);
     const own = { account, machine: machine.forAccount(key), problems: this.#problems, counters: this.#counters };
@@ -208,7 +208,7 @@ export class Broker implements MqttInspector {
       outcomes: this.#outcomes,
       held: { sessionBytes: 0, receipts: 0 },
     };
-    const broker = new AccountBroker(deps, { ready, delay, wasFull, failed });
+    const broker = new AccountBroker(deps, { ready, delay, wasFull, inherited, failed });
     const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };
     this.#accounts.set(account, served);
     return served;
@@ -238,7 +238,9 @@ export class Broker implements MqttInspector {
     // A node repeats its requests to the next broker until it has a reply.
     for (const peer of isBug ? suspects?.peers ?? [] : []) evict(peer, Reason.unavailable, REPEATED_FAILURE);
     this.#drop(account, () => {
-      const successor = this.#open(account, delay, isUncommitted && !mayYetCommit(error));
+      const tokens = new Set(peers.values().map(({ token }) => token));
+      const unwritten = broker.unwritten.filter(({ token }) => tokens.has(token));
+      const successor = this.#open(account, delay, isUncommitted && !mayYetCommit(error), unwritten);
       const mayPass = isUncommitted || error instanceof StoreFailed;
       successor.outage = { since: broker.isRecovered ? now : outage?.since ?? now, cause, mayPass };
       if (isBug) successor.suspects = { peers: new Set(), until: now + delay + REPEAT_TIME };

@@ -95,7 +95,8 @@ async function recordsOf(
   if (filter !== undefined && parsed?.group !== "") {
     return { kind: "refused", text: `${JSON.stringify(filter)} is not a topic filter, e.g. home/+/state or home/#` };
   }
-  if (retained.hasUncommitted) await log.settled();
+  // A listing names the next sequence, which is final only without deferred records.
+  await log.settled();
   if (parsed !== undefined) return retained.matching(parsed.pattern);
   const sequences: Sequence[] = [];
   for (const { last } of log.index.subjects(`${PREFIX}>`)) if (!log.isRemoving(last)) sequences.push(last);

@@ -68,7 +68,7 @@ export class Publications {
     const recipients = subscriptions.recipientsOf(message, session.record.clientId);
     if (message.retain) {
       const refusal = router.refusalOf(message, recipients);
-      if (refusal === undefined) retained.set(message);
+      if (refusal === undefined) retained.set(message, true);
       else this.#report(session, refusal);
     }
     if (recipients.length > 0) log.after(() => router.cast(message, recipients));

@@ -46,17 +46,22 @@ export class Retained {
     return index.has(sequence) ? index.sizeAt(sequence) : 0;
   }
 
-  /** Replaces the subject's message, or deletes it if the payload is empty. */
-  set(message: MqttMessage): void {
+  /** Replaces the subject's message, or deletes it if the payload is empty. `mayWait`: nothing acknowledges it. */
+  set(message: MqttMessage, mayWait = false): void {
     const log = this.#log;
     const { subject, payload } = message;
     const previous = this.sequenceOf(subject);
-    if (previous > 0) this.#discard(previous, subject);
+    const isDeferred = mayWait && payload.length > 0 && log.mayDefer;
+    if (previous > 0) this.#discard(previous, subject, isDeferred);
     else if (payload.length === 0) return;
     // A full disk must not prevent a deletion. Otherwise it is appended, to be durable before the receipt that follows.
     if (payload.length === 0 && !log.isWritable) return log.commitRemovals();
     const [name, data] = [PREFIX + subject, encodeRecord({}, message)];
-    const sequence = log.append(name, data);
+    const committed = () => {
+      this.#uncommitted.delete(sequence);
+      if (this.#appended.get(subject) === sequence) this.#appended.delete(subject);
+    };
+    const sequence = isDeferred ? log.appendDeferred(name, data, committed) : log.append(name, data);
     this.#count(subject, 1);
     if (payload.length === 0) {
       this.#appended.delete(subject);
@@ -64,10 +69,7 @@ export class Retained {
     }
     this.#appended.set(subject, sequence);
     this.#uncommitted.set(sequence, { name, data });
-    log.after(() => {
-      this.#uncommitted.delete(sequence);
-      if (this.#appended.get(subject) === sequence) this.#appended.delete(subject);
-    });
+    if (!isDeferred) log.after(committed);
   }
 
   /** Returns the message of a record from {@link matching}, unless it is replaced or expired. Rejects with StoreFailed. */
@@ -88,8 +90,9 @@ export class Retained {
     if (!log.isRemoving(sequence) && log.index.has(sequence)) this.#discard(sequence, name.slice(PREFIX.length));
   }
 
-  #discard(sequence: Sequence, subject: string): void {
-    this.#log.discard(sequence);
+  #discard(sequence: Sequence, subject: string, isDeferred = false): void {
+    if (isDeferred) this.#log.discardDeferred(sequence);
+    else this.#log.discard(sequence);
     this.#count(subject, -1);
   }
 

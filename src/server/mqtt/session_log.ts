@@ -37,6 +37,9 @@ export interface StoredSession {
 const BATCH_BYTES = 1024 * 1024;
 /** How long a removal that nothing waits for may stay uncommitted. A crash repeats the deliveries that it ends. */
 const DISCARD_DELAY: Millis = 25;
+/** How long a write that no promise needs may wait for others, and how many bytes may wait. */
+const DEFER_DELAY: Millis = 1_000;
+const DEFERRED_BYTES = 64 * 1024;
 /** The clock is read after this many tasks or callbacks. One may deliver a message to every session. */
 export const STEPS_PER_CHECK = 16;
 /** See {@link SessionLog.reserveBytes}. */
@@ -54,13 +57,17 @@ export type Record = readonly [subject: string, data: Uint8Array];
 class Batch {
   packer: MessagePacker | undefined;
   readonly callbacks: (() => void)[] = [];
+  /** Whether the callbacks wait for the appends. Otherwise all of those are deferred. */
+  needsAppends = false;
+  /** Whether a deferred append is a client's message. */
+  defersMessage = false;
   /** Whether the callbacks wait for the removals so far. */
   needsRemovals = false;
   /** Whether a callback sends a reply that a deposed leader must not send. */
   needsQuorum = false;
 
   get hasWork(): boolean {
-    return this.packer !== undefined || this.needsRemovals || this.needsQuorum;
+    return this.needsAppends || this.needsRemovals || this.needsQuorum;
   }
 }
 
@@ -82,6 +89,7 @@ export class SessionLog {
   #removals = new Set<Sequence>();
   #removalsInFlight = new Set<Sequence>();
   #cancelTimer: Cancel | undefined;
+  #cancelDeferred: Cancel | undefined;
   #next: Sequence;
   /** What the stream has, unless something else has changed it. */
   #expected: { last: Sequence; size: number };
@@ -104,6 +112,11 @@ export class SessionLog {
   /** The sequence of the next record. */
   get next(): Sequence {
     return this.#next;
+  }
+
+  /** The sequence of the last committed record. */
+  get committed(): Sequence {
+    return this.#expected.last;
   }
 
   /** Whether the disk is known to have space. An append that fails costs a recovery. */
@@ -151,16 +164,75 @@ export class SessionLog {
   }
 
   /** Makes later callbacks wait for the appends of this turn. At least one must follow. */
-  reserve(): MessagePacker {
+  reserve(): void {
+    this.#packer();
+    this.#needAppends();
+  }
+
+  #needAppends(): void {
+    if (this.#open.packer === undefined) return;
+    this.#open.needsAppends = true;
+    this.#schedule();
+  }
+
+  #packer(): MessagePacker {
     if (this.#open.packer !== undefined) return this.#open.packer;
     const packer = this.#open.packer = this.#spare ?? new MessagePacker();
     this.#spare = undefined;
-    this.#schedule();
     return packer;
   }
 
   append(subject: string, data: Uint8Array): Sequence {
-    const packer = this.reserve();
+    this.reserve();
+    return this.#add(subject, data);
+  }
+
+  /** Near a limit, a deferred append could fail, and a deferred removal could cause a refusal. */
+  get mayDefer(): boolean {
+    return (this.#open.packer?.size ?? 0) < DEFERRED_BYTES && this.refusalToGrow(2 * DEFERRED_BYTES) === undefined;
+  }
+
+  /** Appends a record that a crash may lose, and for which no callback waits. A client's message needs `onCommitted`. */
+  appendDeferred(subject: string, data: Uint8Array, onCommitted?: () => void): Sequence {
+    const sequence = this.#add(subject, data);
+    if (onCommitted !== undefined) this.#open.callbacks.push(onCommitted);
+    this.#open.defersMessage ||= onCommitted !== undefined;
+    if (this.#packer().size >= DEFERRED_BYTES) this.commitRemovals();
+    else this.#commitLater();
+    return sequence;
+  }
+
+  /** As {@link discard}, for a record that a recovery would remove too. */
+  discardDeferred(sequence: Sequence): void {
+    this.#removals.add(sequence);
+    this.#commitLater();
+  }
+
+  #commitLater(): void {
+    const { clock } = this.#deps;
+    this.#cancelDeferred ??= clock.wakeAt(clock.now() + DEFER_DELAY, () => {
+      this.#cancelDeferred = undefined;
+      this.#dropRemoved();
+      this.#needAppends();
+      if (this.#removals.size > 0) this.commitRemovals();
+    });
+  }
+
+  /** If all deferred records are removed already, none is written, and their sequences are used again. */
+  #dropRemoved(): void {
+    const { packer, hasWork, defersMessage } = this.#open;
+    if (packer === undefined || hasWork || defersMessage || this.#isWriting) return;
+    const first = this.#next - packer.count;
+    for (let each = first; each < this.#next; each++) if (!this.#removals.has(each)) return;
+    while (this.#next > first) this.#removals.delete(--this.#next);
+    this.#unstoredBytes -= packer.size;
+    packer.reset();
+    this.#spare = packer;
+    this.#open = new Batch();
+  }
+
+  #add(subject: string, data: Uint8Array): Sequence {
+    const packer = this.#packer();
     const before = packer.size;
     packer.addPlain(encoder.encode(subject), data, 0, 0, 0, 0, data.length);
     this.#unstoredBytes += packer.size - before;
@@ -208,6 +280,8 @@ export class SessionLog {
 
   /** As {@link after}, and only if this server still leads then. Another leader may know further subscriptions. */
   afterQuorum(callback: () => void): void {
+    // A client may take this reply as proof of its earlier messages.
+    if (this.#open.defersMessage) this.#needAppends();
     if (this.#deps.journal.confirm !== undefined) {
       this.#open.needsQuorum = true;
       this.#schedule();
@@ -215,8 +289,9 @@ export class SessionLog {
     this.after(callback);
   }
 
-  /** As {@link after}. It never resolves after a failure. */
+  /** As {@link after}, and includes the deferred appends. It never resolves after a failure. */
   settled(): Promise<void> {
+    this.#needAppends();
     return new Promise((resolve) => this.after(resolve));
   }
 
@@ -282,6 +357,7 @@ export class SessionLog {
   close(): void {
     this.#isClosed = true;
     this.#cancelTimer?.();
+    this.#cancelDeferred?.();
   }
 
   #isAsExpected(): boolean {

@@ -4,7 +4,7 @@ import { type Claim, type ConnectRequest, NEVER_EXPIRES, Reason } from "../../pr
 import { type Awaitable, type Millis, millisFromNanos } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Queue } from "./queue.ts";
-import { encodeRecord, Kind } from "./records.ts";
+import { encodeRecord, Kind, type SessionRecord } from "./records.ts";
 import { RetainedFeed } from "./retained_feed.ts";
 import { newSession, type Peer, recordAt, type Session } from "./session.ts";
 import { type Admitted, SessionAdmission } from "./session_admission.ts";
@@ -22,10 +22,21 @@ export class Sessions {
   readonly all = new Map<string, Session>();
   readonly #parts: AccountParts;
   readonly #admission: SessionAdmission;
+  /** The previous broker's {@link unwritten} records, by token. */
+  readonly #inherited: Map<string, SessionRecord>;
 
-  constructor(parts: AccountParts) {
+  constructor(parts: AccountParts, inherited: readonly SessionRecord[]) {
+    this.#inherited = new Map(inherited.map((record) => [record.token, record]));
     this.#parts = parts;
     this.#admission = new SessionAdmission(parts);
+  }
+
+  /** The deferred records of open connections. Those outlive a broker that fails, so its successor needs them. */
+  get unwritten(): SessionRecord[] {
+    const { committed } = this.#parts.log;
+    return [...this.all.values()]
+      .filter(({ peer, sequence, record }) => peer !== undefined && sequence > committed && record.expiry === 0)
+      .map(({ record }) => record).concat([...this.#inherited.values()]);
   }
 
   /** Adds a session from the stream. If it had a connection, its node has some time to attach that. */
@@ -38,6 +49,7 @@ export class Sessions {
 
   connect(peer: Peer, request: ConnectRequest & { readonly number: number }): Awaitable<void> {
     if (peer.isGone) return;
+    this.#inherited.delete(peer.token);
     const present = this.all.get(request.clientId);
     if (present?.record.closedAt === 0 && present.record.token === peer.token) {
       return this.#accept(peer, present, request.number);
@@ -62,13 +74,30 @@ export class Sessions {
   attach(peer: Peer, { clientId }: Claim): void {
     const session = this.all.get(clientId);
     if (peer.isGone) return;
+    const inherited = this.#inherited.get(peer.token);
+    this.#inherited.delete(peer.token);
     if (session?.record.token === peer.token && session.record.closedAt === 0) this.#accept(peer, session, undefined);
+    else if (inherited !== undefined) this.#reopen(peer, inherited);
     else this.#evict(peer, session?.record.closedAt === 0 ? Reason.takenOver : Reason.administrativeAction);
+  }
+
+  /** The session has nothing but this record. If it cannot simply be added, the client connects again. */
+  #reopen(peer: Peer, record: SessionRecord): void {
+    const { log } = this.#parts;
+    if (this.all.has(record.clientId) || !log.mayDefer) return this.#evict(peer, Reason.busy);
+    const session = newSession(log.next, record, new Queue(this.#parts, log.next));
+    this.all.set(record.clientId, session);
+    this.#admission.count(session);
+    this.#save(session);
+    this.#accept(peer, session, undefined);
   }
 
   /** The session's connection has ended. */
   close(session: Session, keepsWill: boolean, expiry = session.record.expiry): Awaitable<void> {
     const { record, waiting = [] } = session;
+    // Its records promise nothing: a recovery that finds them ends the session again.
+    const isSpent = !keepsWill && record.expiry === 0 && session.will === undefined && !session.queue.mayHaveShared &&
+      session.subscriptions.values().every(({ group }) => group === "");
     // Without a peer, no node has kept the will in line with the permissions.
     if (session.peer === undefined) this.checkWill(session);
     this.#unbind(session);
@@ -81,7 +110,7 @@ export class Sessions {
     session.isUnsaved = true;
     session.waiting = undefined;
     for (const retry of waiting) retry();
-    return this.#doWhatIsDue(session);
+    return isSpent && expiry === 0 ? this.#end(session, this.#parts.log.mayDefer) : this.#doWhatIsDue(session);
   }
 
   refusalToRemove(session: Session): string | undefined {
@@ -172,7 +201,9 @@ export class Sessions {
     if (session.will !== undefined) log.discard(session.will.sequence);
     session.will = message && storeWill(this.#parts, { clientId, token, delay }, message);
     this.#admission.count(session);
-    this.#save(session);
+    // A crash of a standalone server ends such a session. In a cluster, its connection survives a leader change.
+    const endsWithServer = this.#parts.journal.confirm === undefined && present === undefined && expiry === 0;
+    this.#save(session, endsWithServer && log.mayDefer);
     this.#accept(peer, session, request.number);
   }
 
@@ -234,17 +265,15 @@ export class Sessions {
     this.#admission.count(session);
   }
 
-  #save(session: Session): void {
+  #save(session: Session, isDeferred = false): void {
     const { log } = this.#parts;
     if (session.sequence > 0) log.discard(session.sequence);
-    session.sequence = log.append(
-      `${Kind.session}.${session.id}`,
-      encodeRecord(recordAt(session, this.#parts.clock.now())),
-    );
+    const record = [`${Kind.session}.${session.id}`, encodeRecord(recordAt(session, this.#parts.clock.now()))] as const;
+    session.sequence = isDeferred ? log.appendDeferred(...record) : log.append(...record);
     session.isUnsaved = false;
   }
 
-  #end(session: Session): Awaitable<void> {
+  #end(session: Session, isDeferred = false): Awaitable<void> {
     const { log, subscriptions } = this.#parts;
     const needsHandOver = hasSharedMessages(session);
     const records = [session, ...session.subscriptions.values(), ...session.receipts.values()];
@@ -255,7 +284,10 @@ export class Sessions {
     this.all.delete(session.record.clientId);
     for (const subscription of [...session.subscriptions.values()]) subscriptions.remove(subscription);
     const remove = () => {
-      for (const { sequence } of records) log.remove(sequence);
+      for (const { sequence } of records) {
+        if (isDeferred) log.discardDeferred(sequence);
+        else log.remove(sequence);
+      }
       log.after(() => session.queue.clear());
     };
     return needsHandOver ? handOver(this.#parts, session).then(remove) : remove();
