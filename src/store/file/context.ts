@@ -38,6 +38,8 @@ export interface FileContext {
   readonly budget: DiskBudget;
   /** The message logs with appends that are not flushed. */
   readonly unflushed: Set<{ readonly unflushed: Offset; readonly makesFiles: boolean }>;
+  /** The directories of the channels that were read or changed since the last maintenance. */
+  readonly used: Set<string>;
   /** The disk was almost full at its last measurement, so files are not preallocated. */
   isLowOnSpace: boolean;
   /** When a flushed log last got a message. */

@@ -33,6 +33,7 @@ import { ChannelRemoval } from "./channel_removal.ts";
 import { FileReserve } from "./space_reserve.ts";
 import { expiredAtStart } from "../../protocol/elapsed_time.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import { ActiveChannels } from "./active_channels.ts";
 
 /** Held by the process that uses the directory. */
 const LOCK_FILE = ".rootdir.lck";
@@ -40,6 +41,8 @@ const LOCK_FILE = ".rootdir.lck";
 const OPEN_MARK = ".open.lck";
 /** The interval between progress lines during recovery. */
 const PROGRESS_INTERVAL: Millis = 3000;
+/** The channels that are fsynced concurrently. Each needs file descriptors, and competes with commits for the disk. */
+const SYNCED_AT_ONCE = 4;
 
 export type OpenFileStoreOptions = Partial<FileStoreOptions> & {
   readonly directory: string;
@@ -75,6 +78,7 @@ class FileStore implements Store {
   readonly #inventory: Inventory;
   readonly #directories: ChannelDirectories;
   #channels = new Map<string, ChannelFiles>();
+  readonly #active: ActiveChannels;
   #lock: FileLock | undefined;
   #marked = false;
   /** What the last recovery found. */
@@ -89,6 +93,7 @@ class FileStore implements Store {
   constructor(context: FileContext, limits: ResolvedLimits) {
     this.#context = context;
     this.#limits = limits;
+    this.#active = new ActiveChannels(context);
     this.#clients = new ClientsLog(context);
     this.#removal = new ChannelRemoval(context);
     this.#record = new ServerRecord(context);
@@ -163,9 +168,9 @@ class FileStore implements Store {
 
   /** Runs in every mode: the last run may have had a write-ahead log even if this one has none. */
   async #replayLog(): Promise<void> {
-    const { ports: { files, log }, checksum } = this.#context;
+    const { ports: { files, log, clock }, checksum } = this.#context;
     try {
-      await replayLog({ files, log, checksum, root: this.#path("") });
+      await replayLog({ files, log, checksum, root: this.#path("") }, new Pauses(clock));
     } catch (error) {
       throw storeFailure(error);
     }
@@ -191,12 +196,13 @@ class FileStore implements Store {
           told = clock.now();
           log.notice(`Recovering channels: ${recovered.size} of ${names.length}`);
         }
-        if (next % 64 === 0) await pauses.pause();
+        if (next % 64 === 0 || pauses.isDue) await pauses.pause();
       }
     };
     await Promise.all(Array.from({ length: Math.min(options.parallelRecovery, Math.max(1, names.length)) }, work));
     if (failures.length === 0) return recovered;
     for (const { messages } of this.#channels.values()) messages.release();
+    for (const channel of this.#channels.values()) this.#active.delete(channel);
     this.#channels.clear();
     this.#context.openFiles.closeAll();
     throw failures[0];
@@ -207,6 +213,7 @@ class FileStore implements Store {
       recoverChannel(name, directory, (metadata) => this.#limits.of(name, metadata), this.#context)
     );
     this.#channels.set(name, channel);
+    this.#active.add(channel);
     this.#damages.push(...damages);
     this.#losses.push(...losses);
     return { store: channel, subscriptions: replay.recovered(), highestSubscriptionId: replay.highestId, notes: texts };
@@ -264,8 +271,10 @@ class FileStore implements Store {
     const channel = { name, directory, messages, subscriptions, notes: metadata };
     // Registered first, so that concurrent creations count it against the channel limit.
     this.#channels.set(name, channel);
+    this.#active.add(channel);
     const failed = (error: unknown) => {
       this.#channels.delete(name);
+      this.#active.delete(channel);
       throw error;
     };
     try {
@@ -298,6 +307,7 @@ class FileStore implements Store {
       await this.#removal.remove(channel);
     });
     this.#channels.delete(name);
+    this.#active.delete(channel);
   }
 
   persistDeletion(name: string): void {
@@ -328,11 +338,8 @@ class FileStore implements Store {
     this.#context.tick = this.#context.ports.clock.wall();
     this.#context.wal?.maintain(now);
     this.#context.blockPool.maintain();
-    const slices = this.#channels.values().map(({ messages }) => messages.largestSlice);
-    this.#context.largestSlice = slices.reduce((largest, bytes) => Math.max(largest, bytes), 0);
-    this.#context.missingMarkers = this.#channels.values().reduce((sum, each) => sum + each.messages.missingMarkers, 0);
     const pauses = new Pauses(this.#context.ports.clock);
-    for (const channel of [...this.#channels.values()]) {
+    for (const channel of this.#active.take(now)) {
       if (pauses.isDue) await pauses.pause();
       if (this.#jobs.isDeleting(channel)) continue;
       const { messages, subscriptions, notes: metadata } = channel;
@@ -373,20 +380,25 @@ class FileStore implements Store {
 
   /** Flushes and fsyncs all unsynced data. */
   async #syncAll(): Promise<void> {
-    let failure: unknown;
-    for (const channel of [...this.#channels.values()]) {
-      const { messages, subscriptions, notes: metadata } = channel;
-      if (!messages.unsynced && !subscriptions.unsynced && !metadata.unsynced) continue;
-      try {
-        await this.#jobs.run(channel, () => this.#syncChannel(channel));
-      } catch (error) {
-        if (!isRecoverable(error)) throw error;
-        failure ??= error;
+    const failures: unknown[] = [];
+    const channels = [...this.#channels.values()].values();
+    const work = async () => {
+      for (const channel of channels) {
+        const { messages, subscriptions, notes: metadata } = channel;
+        if (!messages.unsynced && !subscriptions.unsynced && !metadata.unsynced) continue;
+        try {
+          await this.#jobs.run(channel, () => this.#syncChannel(channel));
+        } catch (error) {
+          failures.push(error);
+          if (!isRecoverable(error)) return;
+        }
       }
-    }
+    };
+    await Promise.all(Array.from({ length: SYNCED_AT_ONCE }, work));
+    for (const failure of failures) if (!isRecoverable(failure)) throw failure;
     await this.#context.writer.runBeside(this.#clients.syncSteps());
     await this.#context.writer.runBeside(this.#context.directories.syncSteps());
-    if (failure !== undefined) throw failure;
+    if (failures.length > 0) throw failures[0];
   }
 
   async #syncChannel({ messages, subscriptions, notes: metadata }: ChannelFiles): Promise<void> {

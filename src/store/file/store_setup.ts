@@ -44,6 +44,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     blockPool: new BlockPool(Math.max(MIN_POOL_BYTES, all.readCacheBytes / 16)),
     budget,
     unflushed: new Set(),
+    used: new Set(),
     isLowOnSpace: false,
     writtenAt: ports.clock.now(),
     largestSlice: 0,

@@ -16,8 +16,6 @@ const UNFINISHED = ".new";
 export class FileHandle implements Syncable {
   /** Written to since the last sync. */
   unsynced = false;
-  /** False for files that are written continuously. */
-  closeWhenIdle = true;
   /** @internal The file must not be closed while this is above 0. */
   pins = 0;
   /** @internal */
@@ -26,12 +24,23 @@ export class FileHandle implements Syncable {
   lastUse = 0;
   /** @internal */
   idleSince: Millis = -Infinity;
+  #closeWhenIdle = true;
   #isUnfinished = false;
   #wasSynced = false;
   readonly #all: OpenFiles;
 
   constructor(readonly path: string, all: OpenFiles) {
     this.#all = all;
+  }
+
+  /** False for files that are written continuously. */
+  get closeWhenIdle(): boolean {
+    return this.#closeWhenIdle;
+  }
+
+  set closeWhenIdle(value: boolean) {
+    this.#closeWhenIdle = value;
+    if (this.opened !== undefined) this.#all.watched.add(this);
   }
 
   /**
@@ -127,6 +136,8 @@ export class OpenFiles {
   readonly #files: Files;
   readonly #limit: number;
   readonly #open = new Set<FileHandle>();
+  /** @internal The open files that were used lately, or will be closed when idle. */
+  readonly watched = new Set<FileHandle>();
   #uses = 0;
   /** The value of `#uses` at the last {@link maintain}. */
   #usesBefore = 0;
@@ -152,7 +163,10 @@ export class OpenFiles {
   /** @internal Called by the handle. */
   use(handle: FileHandle): OpenFile {
     // Writes to an unlinked file are lost, so its existence is checked after each idle period and once per second.
-    if (handle.lastUse <= this.#usesBefore) this.#closeRemoved(handle);
+    if (handle.lastUse <= this.#usesBefore && handle.opened !== undefined) {
+      this.watched.add(handle);
+      this.#closeRemoved(handle);
+    }
     handle.lastUse = ++this.#uses;
     if (handle.opened !== undefined) return handle.opened;
     const file = this.#openWithinLimit(() => this.#files.open(handle.place, { mode: "existing" }));
@@ -176,6 +190,7 @@ export class OpenFiles {
     handle.opened = file;
     handle.idleSince = this.#now;
     this.#open.add(handle);
+    this.watched.add(handle);
     return file;
   }
 
@@ -194,6 +209,7 @@ export class OpenFiles {
     handle.opened?.close();
     handle.opened = undefined;
     this.#open.delete(handle);
+    this.watched.delete(handle);
   }
 
   /** Closes other files if the limit is reached, and retries once if the process runs out of file descriptors. */
@@ -271,12 +287,13 @@ export class OpenFiles {
     this.#usesBefore = this.#uses;
     this.#now = now;
     this.#byAge = [];
-    for (const handle of [...this.#open]) {
+    for (const handle of [...this.watched]) {
       if (handle.opened === undefined) continue;
       if (handle.lastUse > usesBefore) {
         handle.idleSince = now;
         this.#closeRemoved(handle);
-      } else if (handle.closeWhenIdle && handle.pins === 0 && now - handle.idleSince >= IDLE_TIME) this.#retire(handle);
+      } else if (!handle.closeWhenIdle) this.watched.delete(handle);
+      else if (handle.pins === 0 && now - handle.idleSince >= IDLE_TIME) this.#retire(handle);
       yield;
     }
   }

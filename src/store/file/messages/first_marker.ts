@@ -92,6 +92,10 @@ export class FirstMarker {
     if (this.#unwritten !== undefined) this.persist(this.#unwritten);
   }
 
+  get needsRetry(): boolean {
+    return this.#unwritten !== undefined;
+  }
+
   /** As {@link retry}, but throws FileFailed. */
   finish(): void {
     if (this.#unwritten !== undefined) this.#writeDurably(this.#unwritten);

@@ -66,6 +66,7 @@ export class LogFlusher implements Flushable {
     this.#log.context.writer.dirty.messages++;
     this.#log.context.writtenAt = this.#log.context.ports.clock.now();
     this.#log.context.unflushed.add(this);
+    this.#log.context.used.add(this.#log.directory);
   }
 
   /** To be called when a slice takes no more messages. */

@@ -226,6 +226,7 @@ export class FileMessageLog implements MessageLog {
   }
 
   evictBefore(sequence: Sequence, durably = false): void {
+    this.context.used.add(this.directory);
     const before = this.first;
     this.#held.evictBefore(sequence);
     if (durably && this.first !== before) this.firstMarker.persist(this.first);
@@ -255,11 +256,13 @@ export class FileMessageLog implements MessageLog {
 
   /** Recomputes the counters after the slices have changed, and evicts below `floor`. */
   #recount(floor: Sequence): void {
+    this.context.used.add(this.directory);
     this.#held.recount();
     if (floor > this.first) this.evictBefore(floor);
   }
 
   read(from: Sequence, to: Sequence, maxBytes: number, visit: MessageVisitor): Sequence {
+    this.context.used.add(this.directory);
     this.#tail.isUsed = true;
     const cursor = new ReadCursor(Math.max(from, this.first), Math.min(to, this.last), maxBytes, visit);
     readMessages(cursor, this.#held.slices, this.#tail, this.#cache);
@@ -267,6 +270,7 @@ export class FileMessageLog implements MessageLog {
   }
 
   mend(sequence: Sequence, timestamp: Nanos, fields: Uint8Array, start: Offset, end: Offset): boolean {
+    this.context.used.add(this.directory);
     const slice = this.#held.sliceOf(sequence);
     if (slice === undefined || sequence >= this.#tail.first) return false;
     if (!rewriteMessage(slice, this.#entries, sequence, timestamp, fields, start, end)) return false;
@@ -284,6 +288,7 @@ export class FileMessageLog implements MessageLog {
   }
 
   #eraseStored(sequence: Sequence): void {
+    this.context.used.add(this.directory);
     const slice = this.#held.sliceOf(sequence);
     if (slice === undefined) return;
     this.summary.remove();
@@ -297,6 +302,7 @@ export class FileMessageLog implements MessageLog {
   }
 
   compact(request: CompactionRequest): Promise<boolean> {
+    this.context.used.add(this.directory);
     return this.#compactor.compact(request);
   }
 
@@ -310,6 +316,7 @@ export class FileMessageLog implements MessageLog {
   }
 
   async skipRemoved(sequence: Sequence): Promise<boolean> {
+    this.context.used.add(this.directory);
     await this.#compactor.stop();
     await this.flushNow();
     // The gap must lie inside a slice: one between slices means lost files.
@@ -329,6 +336,7 @@ export class FileMessageLog implements MessageLog {
   }
 
   searchFrom(from: Sequence, timestamp: Nanos): Sequence {
+    this.context.used.add(this.directory);
     return this.#entries.searchFrom(this.#held, this.#held.slices, from, timestamp);
   }
 
@@ -401,6 +409,12 @@ export class FileMessageLog implements MessageLog {
   /** Removes some evicted slices, and returns whether it has. */
   removeEvicted(): boolean {
     return this.#flusher.isIdle && this.#flusher.removeEvicted() > 0;
+  }
+
+  /** Whether maintenance has work left, even if the log is not used again. */
+  get isBusy(): boolean {
+    return !this.#flusher.isIdle || this.#held.evicted.length > 0 || this.#compactor.isRunning ||
+      this.firstMarker.needsRetry;
   }
 
   /** Frees idle caches, and preallocated space that the disk needs. */

@@ -129,6 +129,7 @@ export abstract class RecordLog implements Flushable {
   #setDirty(dirty: boolean): void {
     if (dirty !== this.#dirty) this.context.writer.dirty.subscriptions += dirty ? 1 : -1;
     this.#dirty = dirty;
+    if (dirty) this.context.used.add(this.#directory);
   }
 
   rollBack(): boolean {

@@ -130,6 +130,12 @@ export class FileSubscriptionsLog extends RecordLog implements SubscriptionLog {
     return reserve.lend(live, () => this.compact());
   }
 
+  /** Whether time alone can make a compaction due. */
+  get awaitsCompaction(): boolean {
+    const { compact, compactMinSize } = this.context.options;
+    return compact && this.#compactWanted && this.end >= compactMinSize;
+  }
+
   /** Rewrites the file with the live records. A failure is logged and leaves the old file in place. */
   async compact(): Promise<void> {
     try {

@@ -12,6 +12,7 @@ import { readU32 } from "../../../protocol/bytes/bytes.ts";
 import { anchorAt, type AppendEntry, readSegment, type SegmentContents } from "./frame.ts";
 import { openIfThere, syncPaths } from "./path_sync.ts";
 import { SEGMENT_NAMES } from "./segment.ts";
+import type { Pauses } from "../../../ports/time_slices.ts";
 
 /** The files that are logged. An entry with any other name is ignored. */
 const LOGGED_NAME = /^[^./][^/]*\/(msgs\.\d+\.(dat|idx)|subs\.dat|\.notes)$/;
@@ -26,7 +27,7 @@ export interface ReplayDependencies {
 }
 
 /** Writes the logged appends again, fsyncs their files and removes the log. Rejects with FileFailed, and may be repeated. */
-export async function replayLog(dependencies: ReplayDependencies): Promise<void> {
+export async function replayLog(dependencies: ReplayDependencies, pauses?: Pauses): Promise<void> {
   const { files, log, root } = dependencies;
   const segments = SEGMENT_NAMES.map((name) => root + name).filter((path) => files.exists(path))
     .map((path) => ({ path, contents: readSegment(readWhole(files, path)) }))
@@ -42,6 +43,7 @@ export async function replayLog(dependencies: ReplayDependencies): Promise<void>
   const incomplete: string[] = [];
   // An index is replayed only with its data file, whose name sorts before it.
   for (const name of [...appends.keys()].sort()) {
+    if (pauses?.isDue) await pauses.pause();
     const data = name.replace(/\.idx$/, ".dat");
     if (data !== name && appends.has(data) && !replayed.has(data)) continue;
     const result = replayFile(name, appends.get(name)!, dependencies);
