@@ -170,7 +170,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     ...{ machine, recorder, store, refused: publisher.refused, clock, nodeId, places },
     deadLetters,
     hasSpaceFor: (bytes) => journal.hasSpaceFor?.(bytes) ?? true,
-    memoryWarnings: () => memoryWarnings(budget, machine.state),
+    memoryWarnings: () => memoryWarnings(budget, machine.state, clustered),
     leaves: deps.leaves,
     processWarnings: deps.processWarnings,
     settingDigests: deps.settingDigests,

@@ -10,7 +10,15 @@ import { type Store, StoreFailed } from "../ports/store.ts";
 import { fits, isLow as isLowOnRoom, type Room } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
 import type { Millis } from "../protocol/units.ts";
-import { type Channel, type Durable, durablesOf, type Machine, missedBy, unclaimedOf } from "../streaming/mod.ts";
+import {
+  Agenda,
+  type Channel,
+  type Durable,
+  durablesOf,
+  type Machine,
+  missedBy,
+  unclaimedOf,
+} from "../streaming/mod.ts";
 import type { Recorder } from "./replica/mod.ts";
 import type { RefusedPublishes } from "./publish/mod.ts";
 import { Pauses } from "../ports/time_slices.ts";
@@ -66,12 +74,14 @@ interface Missed {
 export class HealthMonitor {
   readonly #deps: HealthDependencies;
   readonly #forecasts = new Map<string, DiskForecast>();
+  readonly #agenda: Agenda;
   #storeError = "";
   /** Keyed by channel and subscriber. */
   #missed = new Map<string, Missed>();
 
   constructor(deps: HealthDependencies) {
     this.#deps = deps;
+    this.#agenda = new Agenda(deps.machine);
   }
 
   /** Runs the periodic checks. */
@@ -174,12 +184,13 @@ export class HealthMonitor {
     const missed = new Map<string, Missed>();
     const note = (channel: Channel, count: number, durable?: Durable) => {
       if (count === 0) return;
+      this.#agenda.again(channel.name);
       const subscriber = durable === undefined ? "any consumer" : subscriberText(durable);
       const key = JSON.stringify([channel.name, subscriber]);
       const before = this.#missed.get(key);
       missed.set(key, { channel, subscriber, count, at: before?.count === count ? before.at : now });
     };
-    for (const channel of machine.leading ? machine.state.channels.values() : []) {
+    for (const channel of machine.leading ? this.#agenda.takeChannels() : []) {
       note(channel, unclaimedOf(channel));
       if (channel.durables.size + channel.groups.size === 0) continue;
       for (const durable of durablesOf(channel)) {

@@ -23,6 +23,7 @@ Deno.test("messages that were removed before delivery to a durable are reported 
   await watch.look();
   assert.deepEqual(watch.present, { failure: "", warnings: [] });
 
+  driver.publish(1);
   driver.evict(16);
   await watch.look();
   const text = (count: number) =>

@@ -41,7 +41,9 @@ export interface LeaderRoleDependencies {
   /** Receives admin commands; absent if they are disabled. */
   readonly administration: { open(): void; close(): void } | undefined;
   /** Serves JetStream clients; absent if JetStream is disabled. */
-  readonly jetstream: Pick<JetStream, "prepareToLead" | "lead" | "follow" | "restored" | "skipPublishes"> | undefined;
+  readonly jetstream:
+    | Pick<JetStream, "ready" | "prepareToLead" | "lead" | "follow" | "restored" | "skipPublishes">
+    | undefined;
   /** Absent without an MQTT port. */
   readonly mqtt: { lead(): void; follow(): void } | undefined;
   readonly info: () => ServerInfo;
@@ -93,7 +95,10 @@ export class LeaderRole implements ReplicaListener {
     if (isOver()) return router.close();
     expiry.start();
     if (clustered) log.notice("finished leader promotion actions");
-    log.notice("Streaming Server is ready");
+    const announce = () => isOver() || log.notice("Streaming Server is ready");
+    // A standalone server still rebuilds its streams. The start does not wait for that, so that a signal can end it.
+    if (clustered || this.#deps.jetstream === undefined) announce();
+    else void this.#deps.jetstream.ready.then(announce);
     buffers?.repeatAcks(replied, isOver);
   }
 

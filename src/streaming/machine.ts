@@ -72,6 +72,7 @@ import {
 } from "./consumers/mod.ts";
 import type { StoredId } from "./contents/mod.ts";
 import {
+  type ChannelChanges,
   decodeSnapshot,
   encodeSnapshot,
   type FirstOf,
@@ -86,6 +87,7 @@ import { needsPreparation, prepare } from "./preparation.ts";
 import { Replay } from "./recovery/mod.ts";
 import { type FinishedMessages, retentionOperations } from "./retention/mod.ts";
 import { limitPending } from "./memory_use.ts";
+import { Agenda } from "./agenda.ts";
 
 export type { MachineSettings } from "./core/mod.ts";
 
@@ -95,6 +97,7 @@ export class Machine {
   readonly state: State;
   /** The only way to the context: every method names the part of the state that it changes. */
   readonly #changing: SnapshotGuard;
+  readonly #ackStates: Agenda = new Agenda(this);
 
   /** `state`: what was recovered from a store ({@link recoverState}); empty when absent. */
   constructor(settings: MachineSettings, state: State = emptyState(), shared?: SnapshotGuard) {
@@ -119,6 +122,10 @@ export class Machine {
   /** Whether a Raft log, rather than the store, restores the state after a restart. */
   get isClustered(): boolean {
     return this.#changing.unreplicated.settings.clustered !== false;
+  }
+
+  get changes(): ChannelChanges {
+    return this.#changing.changes;
   }
 
   /** Effects since the last take, in order. */
@@ -373,8 +380,10 @@ export class Machine {
 
   /** Standalone: called about once a second, and with `isFinal` at shutdown. See `ack_state.ts`. */
   checkpointAckStates(time: ClockReading, isFinal: boolean): void {
-    for (const { consumers } of this.leading ? this.state.streams.values() : []) {
+    if (isFinal) this.#ackStates.reset();
+    for (const { consumers } of this.leading ? this.#ackStates.takeStreams() : []) {
       for (const consumer of consumers.values()) {
+        if (consumer.dispatch.ackState === "stored") continue;
         checkpointAckState(this.#changing.consumer(consumer), consumer, time, isFinal);
       }
     }

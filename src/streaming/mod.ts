@@ -136,3 +136,5 @@ export {
 export { counterBefore, isLeftByRestore, mayEndInTornBatch, restoreCounter } from "./streams/mod.ts";
 export { needsMark, timeMarkRecords } from "./streams/mod.ts";
 export type { Evictions } from "./core/mod.ts";
+export { Agenda, type Watched } from "./agenda.ts";
+export { ChannelChanges } from "./snapshot/mod.ts";

@@ -303,6 +303,7 @@ export class AccountJetStream {
     this.#backups.abortAll();
     this.#mirrors.follow();
     this.#scheduler.follow();
+    this.#times.follow();
     this.#ackProposer.close();
   }
 

@@ -29,6 +29,8 @@ import { memberBudgets, type Members } from "./member_budgets.ts";
 const DEBIT_SHARE = 1 / 32;
 /** The age up to which a count serves for a refusal, for a client, and for monitoring. */
 const REFUSAL_AGE: Millis = 50, CLIENT_AGE: Millis = 1_000, IDLE_AGE: Millis = 5_000;
+/** The same for monitoring while no channel changes. */
+const UNCHANGED_AGE: Millis = 300_000;
 
 /** A commit was refused for the memory that it would take. Callers treat it like a full disk. */
 export class NoMemory extends NotCommitted {
@@ -39,7 +41,7 @@ export class NoMemory extends NotCommitted {
 
 export interface AdmissionDependencies {
   readonly budget: MemoryBudget;
-  readonly machine: Pick<Machine, "state" | "leading" | "limitPending" | "takeEffects">;
+  readonly machine: Pick<Machine, "state" | "changes" | "leading" | "limitPending" | "takeEffects">;
   readonly journal: Members;
   readonly outbound: { perform(effects: ReturnType<Machine["takeEffects"]>): void };
   readonly clock: Clock;
@@ -58,7 +60,9 @@ export class MemoryAdmission {
   readonly #copies: number;
   readonly #counters: ((sums: StateMemory) => void)[] = [];
   #members: ReadonlyMap<string, MemoryReport> = new Map();
+  #membersAt: Millis = -Infinity;
   #countedAt: Millis = -Infinity;
+  #countedChanges = 0;
   /** Admitted since the last count, and the most that may be before the next. */
   #debit = 0;
   #credit: number;
@@ -137,7 +141,12 @@ export class MemoryAdmission {
   maintain(): void {
     if (this.budget.capacity === Infinity) return;
     this.#credit = 0;
-    this.count(this.#hasLimitedPending ? CLIENT_AGE : IDLE_AGE);
+    const { machine, journal, clock } = this.#deps;
+    if (clock.now() - this.#membersAt >= IDLE_AGE) {
+      [this.#members, this.#membersAt] = [memberBudgets(journal, machine.state), clock.now()];
+    }
+    const hasChanged = this.#debit > 0 || machine.changes.position() !== this.#countedChanges;
+    this.count(this.#hasLimitedPending ? CLIENT_AGE : hasChanged ? IDLE_AGE : UNCHANGED_AGE);
     if (this.#hasLimitedPending) this.#limitPending();
   }
 
@@ -164,6 +173,7 @@ export class MemoryAdmission {
     budget.setState(sums);
     this.#members = memberBudgets(journal, machine.state);
     this.#countedAt = now;
+    this.#countedChanges = machine.changes.position();
     this.#debit = 0;
     this.#credit = Math.min(this.#leastRoom("addition")[0] / 2, DEBIT_SHARE * budget.capacity);
     return true;

@@ -6,8 +6,11 @@ import { memoryOfMessages, type State, type Stream } from "../../streaming/mod.t
 /** An item or a stream is named if it takes this share of what is in use. */
 const NAMED_SHARE = 0.1;
 
-export function memoryWarnings(budget: MemoryBudget, state: State): string[] {
-  const [offline, ...others] = state.streams.values().map(({ stream }) => stream).filter(({ isOffline }) => isOffline);
+export function memoryWarnings(budget: MemoryBudget, state: State, isClustered: boolean): string[] {
+  // A node is asked for each announcement, and has no offline streams.
+  const [offline, ...others] = isClustered
+    ? []
+    : state.streams.values().map(({ stream }) => stream).filter(({ isOffline }) => isOffline);
   const more = others.length === 0 ? "" : `, like ${others.length} more`;
   return [
     ...offline === undefined ? [] : [`${nameOf(offline)} is offline${more}: its index does not fit into the memory`],

@@ -55,7 +55,9 @@ export async function rebuildStreams(
 ): Promise<void> {
   // The largest come last, so that one stream which does not fit leaves all others online.
   const countOf = ({ name }: StreamChannel) => deps.recorder.channels.get(name)?.messages.count ?? 0;
+  const pauses = new Pauses(deps.clock);
   for (const { name, stream } of [...deps.machine.state.streams.values()].sort((a, b) => countOf(a) - countOf(b))) {
+    if (pauses.isDue) await pauses.pause();
     // The server is stopping, and its store may be closed.
     if (!deps.outbound.leading) return;
     try {
@@ -109,7 +111,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
   for (let checked = 0; next <= last;) {
     next = await deps.reader.read(name, next, last, bytesAtOnce, take);
     if (next <= last) memory?.budget.reclaim();
-    await pauses.pause();
+    if (next <= last) await pauses.pause();
     // The server is stopping, or the stream was deleted.
     if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
     if (replay === undefined || memory === undefined || memoryOfMessages(stream) < checked + CHECKED_GROWTH) continue;
@@ -124,6 +126,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
   }
   if (replay === undefined) return;
   replay.end(firstYoung);
+  machine.changes.note(name);
   outbound.perform(machine.takeEffects());
   if (isWorthKeeping(messages, from)) keepSummary(channel, messages, memory);
   await loadCounters(deps, channel);

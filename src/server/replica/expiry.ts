@@ -1,6 +1,6 @@
 /**
  * Expiry by age. One timer finds the channels whose oldest message is too old and proposes the eviction, so that all
- * replicas evict the same messages. All channels are scanned periodically, and a channel with an earlier expiry is
+ * replicas evict the same messages. The channels on the agenda are scanned periodically, and one with an earlier expiry is
  * checked again at that time.
  */
 import type { ClusterClock } from "../../ports/clock.ts";
@@ -14,8 +14,10 @@ import type { Channel, Machine } from "../../streaming/mod.ts";
 import { firstYounger } from "./aged_messages.ts";
 import type { Recorder } from "./recorder.ts";
 import { Timers } from "./timers.ts";
+import { Pauses } from "../../ports/time_slices.ts";
+import { AgingAgenda } from "./aging_agenda.ts";
 
-/** The interval between scans of all channels. A smaller `maxAge` shortens it. */
+/** The interval between scans. A smaller `maxAge` shortens it. */
 const SCAN_INTERVAL: Millis = 1000;
 /** The minimum delay after an expiry, so that a busy channel's messages expire in batches. */
 const ROUND_INTERVAL: Millis = 100;
@@ -44,6 +46,7 @@ export class Expiry {
   readonly #timers: Timers;
   /** When each channel is next searched for timestamps that are ahead. */
   readonly #searches = new WeakMap<Channel, Millis>();
+  readonly #agenda: AgingAgenda;
   #running = false;
   #nextScan: Millis = 0;
   /** Channels where something expires before the next scan. */
@@ -58,11 +61,13 @@ export class Expiry {
     this.#clock = deps.clock;
     this.#log = deps.log;
     this.#timers = new Timers(deps.clock);
+    this.#agenda = new AgingAgenda(deps.machine, deps.clock);
   }
 
   start(): void {
     this.#running = true;
-    this.#nextScan = this.#clock.now() + this.#scanInterval;
+    this.#agenda.reset();
+    this.#nextScan = this.#clock.now() + this.#scanIntervalOf(this.#machine.state.channels.values());
     this.#wakeAt(this.#nextScan);
   }
 
@@ -75,6 +80,7 @@ export class Expiry {
   stop(): void {
     this.#running = false;
     this.#timers.clear();
+    this.#agenda.reset();
   }
 
   #wakeAt(at: Millis): void {
@@ -83,11 +89,13 @@ export class Expiry {
 
   async #round(): Promise<void> {
     const now = this.#clock.now();
-    const channels = now < this.#nextScan ? this.#soon : [...this.#machine.state.channels.values()];
-    if (now >= this.#nextScan) this.#nextScan = now + this.#scanInterval;
+    this.#agenda.followClock();
+    const channels = now < this.#nextScan ? this.#soon : this.#agenda.takeChannels();
+    if (now >= this.#nextScan) this.#nextScan = now + this.#scanIntervalOf(channels);
     this.#soon = [];
     const next = Math.min(this.#nextScan, await this.#tryToExpire(channels));
     if (this.#running) this.#wakeAt(next);
+    else this.#agenda.reset();
   }
 
   async #tryToExpire(channels: readonly Channel[]): Promise<Millis> {
@@ -98,13 +106,17 @@ export class Expiry {
       if (!isPassing) throw error;
       this.#log.debug(`Expiry is put off: ${error.message}`);
     }
+    for (const { name } of channels) this.#agenda.again(name);
     return Infinity;
   }
 
-  get #scanInterval(): Millis {
+  /** A channel that shortens the interval stays on the agenda. */
+  #scanIntervalOf(channels: Iterable<Channel>): Millis {
     let interval = SCAN_INTERVAL;
-    for (const { limits: { maxAge } } of this.#machine.state.channels.values()) {
-      if (maxAge > 0n) interval = Math.min(interval, millisFromNanos(maxAge));
+    for (const { name, limits: { maxAge } } of channels) {
+      if (maxAge === 0n || millisFromNanos(maxAge) >= SCAN_INTERVAL) continue;
+      this.#agenda.again(name);
+      interval = Math.min(interval, millisFromNanos(maxAge));
     }
     return Math.max(interval, ROUND_INTERVAL);
   }
@@ -114,14 +126,20 @@ export class Expiry {
     const operations: Expire[] = [];
     const soon: Channel[] = [];
     let earliest = Infinity;
+    const pauses = new Pauses(this.#clock);
     for (const channel of channels) {
+      if (pauses.isDue) await pauses.pause();
+      if (!this.#journal.mayServe) throw new NotCommitted("not-leader", "this server no longer leads");
+      if (this.#machine.state.channels.get(channel.name) !== channel) continue;
       const messages = this.#recorder.channels.get(channel.name)?.messages;
       // The recovery of an index ends with its own expiry.
       const isRecovering = channel.stream?.recorded !== undefined && channel.stream.isOffline !== true;
+      if (isRecovering) this.#agenda.again(channel.name);
       if (messages === undefined || messages.count === 0 || isRecovering) continue;
       if (this.#isSearchDue(channel)) await this.#closeIfAhead(channel, messages);
-      if (channel.limits.maxAge === 0n) continue;
-      const { operation, next } = await this.#look(channel, messages);
+      const { operation, next } = channel.limits.maxAge === 0n ? NOTHING : await this.#look(channel, messages);
+      if (operation !== undefined || next < Infinity) this.#agenda.again(channel.name);
+      else await this.#rest(channel, messages);
       if (operation !== undefined) operations.push(operation);
       if (next === Infinity) continue;
       soon.push(channel);
@@ -146,6 +164,15 @@ export class Expiry {
     if (first < firstYoung) return { operation, next: now };
     if (firstAtScan <= first) return { operation, next: Infinity };
     return { operation, next: now + millisFromNanos(await timeLeft(messages, ages, first, maxAge, wait)) };
+  }
+
+  async #rest(channel: Channel, messages: MessageLog): Promise<void> {
+    const { limits: { maxAge }, stream } = channel;
+    const search = this.#searches.get(channel) ?? Infinity;
+    if (maxAge === 0n) return this.#agenda.restUntil(channel, stream?.config.max_age ? search : Infinity);
+    const expiresWithin = async (time: Nanos) =>
+      time >= maxAge || await firstYounger(messages, this.#clock.agesIn(channel), maxAge - time) > messages.first;
+    await this.#agenda.rest(channel, expiresWithin, search);
   }
 
   #isSearchDue(channel: Channel): boolean {

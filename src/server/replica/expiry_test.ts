@@ -8,6 +8,7 @@ import type { Operation } from "../../protocol/operations/operations.ts";
 import type { TimeBounds } from "../../ports/clock.ts";
 import { ClusterTime } from "./cluster_time.ts";
 import { Expiry } from "./expiry.ts";
+import { ChannelChanges } from "../../streaming/mod.ts";
 
 const SECOND = 1_000_000_000n;
 const NO_TIME = {
@@ -26,7 +27,12 @@ class Channel {
   readonly incarnation = 7;
   readonly timeMarks = [];
 
-  constructor(readonly name: string, readonly limits: { maxAge: bigint }) {}
+  constructor(readonly name: string, readonly limits: { maxAge: bigint }, readonly changes: ChannelChanges) {}
+
+  add(time: bigint): void {
+    this.times.push(time);
+    this.changes.note(this.name);
+  }
 
   get last(): number {
     return this.times.length;
@@ -47,6 +53,7 @@ class Channel {
 class Fixture {
   readonly clock = new VirtualClock();
   readonly channels = new Map<string, Channel>();
+  readonly changes = new ChannelChanges(this.channels as never);
   readonly proposed: string[] = [];
   readonly log = new RecordingLog();
   mayServe = true;
@@ -55,7 +62,7 @@ class Fixture {
   failure: Error | undefined;
   readonly #stores = new Map<string, { messages: Channel }>();
   readonly expiring = new Expiry({
-    machine: { state: { channels: this.channels } },
+    machine: { state: { channels: this.channels }, changes: this.changes },
     recorder: { channels: this.#stores },
     journal: this.#journal(),
     clock: new ClusterTime({ clock: this.clock, log: this.log, cluster: this, ...NO_TIME }),
@@ -63,7 +70,7 @@ class Fixture {
   } as never);
 
   channel(name: string, maxAge: bigint): Channel {
-    const channel = new Channel(name, { maxAge });
+    const channel = new Channel(name, { maxAge }, this.changes);
     this.channels.set(name, channel);
     this.#stores.set(name, { messages: channel });
     return channel;
@@ -94,8 +101,8 @@ Deno.test("expiry is proposed for messages older than the channel's maximum age"
   const fixture = new Fixture();
   const start = fixture.clock.wall();
   const foo = fixture.channel("foo", 5n * SECOND);
-  for (let i = 0n; i < 4n; i++) foo.times.push(start + i * SECOND);
-  fixture.channel("bar", 0n).times.push(start);
+  for (let i = 0n; i < 4n; i++) foo.add(start + i * SECOND);
+  fixture.channel("bar", 0n).add(start);
   fixture.channel("empty", SECOND);
   fixture.expiring.start();
   const begin = fixture.clock.now();
@@ -110,12 +117,17 @@ Deno.test("expiry is proposed for messages older than the channel's maximum age"
 });
 
 Deno.test("a message expires in time, whenever it was stored and however long it lives", async () => {
-  for (const [age, offset] of [[5_000, 130], [5_000, 777], [1_500, 999], [300, 1], [300, 299]] as const) {
+  for (
+    const [age, offset] of [[700_000, 5], [65_000, 5], [5_000, 130], [5_000, 777], [1_500, 999], [300, 1], [
+      300,
+      299,
+    ]] as const
+  ) {
     const fixture = new Fixture();
     const foo = fixture.channel("foo", BigInt(age) * 1_000_000n);
     fixture.expiring.start();
     await fixture.clock.advance(3_000 + offset);
-    foo.times.push(fixture.clock.wall());
+    foo.add(fixture.clock.wall());
     const due = fixture.clock.now() + age;
     await fixture.clock.advance(age + 1_000);
     const [, at] = / at ([\d.]+)$/.exec(fixture.proposed.join("|"))!;
@@ -127,7 +139,7 @@ Deno.test("messages of a busy channel expire in batches", async () => {
   const fixture = new Fixture();
   const foo = fixture.channel("foo", SECOND);
   const start = fixture.clock.wall();
-  for (let i = 0n; i < 2_000n; i++) foo.times.push(start + i * 1_000_000n);
+  for (let i = 0n; i < 2_000n; i++) foo.add(start + i * 1_000_000n);
   fixture.expiring.start();
   await fixture.clock.advance(3_100);
   assert.equal(foo.count, 0);
@@ -137,7 +149,7 @@ Deno.test("messages of a busy channel expire in batches", async () => {
 Deno.test("messages that expire together are one proposal", async () => {
   const fixture = new Fixture();
   const foo = fixture.channel("foo", 2n * SECOND);
-  for (let i = 0; i < 100; i++) foo.times.push(fixture.clock.wall());
+  for (let i = 0; i < 100; i++) foo.add(fixture.clock.wall());
   fixture.expiring.start();
   await fixture.clock.advance(3_000);
   assert.equal(fixture.proposed.length, 1);
@@ -146,7 +158,7 @@ Deno.test("messages that expire together are one proposal", async () => {
 
 Deno.test("nothing is proposed without the lease, and expiry resumes with it until stopped", async () => {
   const fixture = new Fixture();
-  fixture.channel("foo", SECOND).times.push(fixture.clock.wall());
+  fixture.channel("foo", SECOND).add(fixture.clock.wall());
   fixture.mayServe = false;
   fixture.expiring.start();
   await fixture.clock.advance(5_000);
@@ -160,7 +172,7 @@ Deno.test("nothing is proposed without the lease, and expiry resumes with it unt
 
 Deno.test("while the time is uncertain, only its earliest value expires messages", async () => {
   const fixture = new Fixture();
-  fixture.channel("foo", SECOND).times.push(fixture.clock.wall());
+  fixture.channel("foo", SECOND).add(fixture.clock.wall());
   const certain = fixture.agreedTime!;
   fixture.agreedTime = { ...certain, earliest: certain.earliest - 7_200n * SECOND };
   fixture.expiring.start();
@@ -176,7 +188,7 @@ Deno.test("a message expires on time despite wall clock jumps", async () => {
   const foo = fixture.channel("foo", 60n * SECOND);
   fixture.expiring.start();
   for (let i = 0; i < 100; i++) {
-    foo.times.push(fixture.clock.wall());
+    foo.add(fixture.clock.wall());
     await fixture.clock.advance(100);
   }
   const later = fixture.agreedTime!.latest + 600n * SECOND;
@@ -191,7 +203,7 @@ Deno.test("a message expires on time despite wall clock jumps", async () => {
 
 Deno.test("an uncommitted expiry is proposed again a second later", async () => {
   const fixture = new Fixture();
-  fixture.channel("foo", SECOND).times.push(fixture.clock.wall());
+  fixture.channel("foo", SECOND).add(fixture.clock.wall());
   fixture.failure = new NotCommitted("unknown", "no quorum");
   fixture.expiring.start();
   await fixture.clock.advance(2_000);
@@ -205,7 +217,7 @@ Deno.test("an uncommitted expiry is proposed again a second later", async () => 
 Deno.test("nothing expires while the database is unreachable, and the server continues", async () => {
   const fixture = new Fixture();
   const foo = fixture.channel("foo", SECOND);
-  foo.times.push(fixture.clock.wall());
+  foo.add(fixture.clock.wall());
   const { sequenceAt } = foo;
   foo.sequenceAt = () => {
     throw new StoreFailed("full", "sql: away");
@@ -214,6 +226,19 @@ Deno.test("nothing expires while the database is unreachable, and the server con
   await fixture.clock.advance(5_000);
   assert.ok(fixture.log.lines.includes("DBG Expiry is put off: sql: away"));
   foo.sequenceAt = sequenceAt;
+  await fixture.clock.advance(1_000);
+  assert.equal(fixture.proposed.length, 1);
+});
+
+Deno.test("a resting channel is visited when the elapsed time leaps", async () => {
+  const fixture = new Fixture();
+  fixture.channel("foo", 60n * SECOND).add(fixture.clock.wall());
+  const certain = fixture.agreedTime!;
+  fixture.agreedTime = { ...certain, earliest: certain.earliest - 7_200n * SECOND };
+  fixture.expiring.start();
+  await fixture.clock.advance(100_000);
+  assert.deepEqual(fixture.proposed, []);
+  fixture.agreedTime = certain;
   await fixture.clock.advance(1_000);
   assert.equal(fixture.proposed.length, 1);
 });

@@ -21,3 +21,4 @@ export { TimeRecorder } from "./time_recorder.ts";
 export { TimedPublishes } from "./timed_publishes.ts";
 export { Timers } from "./timers.ts";
 export { PAUSED_DELIVERY_RETRY } from "./write_policy.ts";
+export { AgingAgenda } from "./aging_agenda.ts";

@@ -5,7 +5,7 @@
 import type { ClusterClock } from "../../ports/clock.ts";
 import type { MessageLog } from "../../ports/store.ts";
 import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
-import type { Machine, StreamChannel } from "../../streaming/mod.ts";
+import { Agenda, type Machine, type StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
 import { channelLabel } from "../../protocol/channel_labels.ts";
@@ -45,6 +45,7 @@ interface History {
 export class StreamCompactor {
   readonly #deps: Dependencies;
   readonly #histories = new WeakMap<MessageLog, History>();
+  readonly #agenda: Agenda;
   #due: StreamChannel[] = [];
   #isRunning = false;
   #isLow = false;
@@ -52,14 +53,16 @@ export class StreamCompactor {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#agenda = new Agenda(deps.machine);
   }
 
   /** Called about once a second. */
   maintain(): void {
     if (this.#isRunning || this.#isStopped) return;
-    const { machine, recorder } = this.#deps;
-    this.#isLow = recorder.isLowOnSpace;
-    this.#due = [...machine.state.streams.values()].filter((channel) => this.#isDue(channel));
+    const wasLow = this.#isLow;
+    this.#isLow = this.#deps.recorder.isLowOnSpace;
+    if (this.#isLow || wasLow) this.#agenda.reset();
+    this.#due = this.#agenda.takeStreams().filter((channel) => this.#isDue(channel));
     if (this.#isLow) void this.#compactChannels();
     else this.resume();
   }
@@ -121,6 +124,10 @@ export class StreamCompactor {
     const dead = deadBytes(channel, messages);
     history.footprint = footprint;
     history.residue = Math.min(history.residue, dead);
+    // Time alone can make it due.
+    if (history.delay > 0 || dead - history.residue > contents.bytes / 2 + SLACK_AT_REST) {
+      this.#agenda.again(channel.name);
+    }
     if (history.delay-- > 0) return false;
     if (this.#isLow) return dead - history.residue > slackWhenLow(messages);
     // A standalone server recovers message ids from the stored messages, including the dead ones.

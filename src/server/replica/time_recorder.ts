@@ -20,14 +20,16 @@ const PART_OF_UPTIME = 1 / 4;
 
 export class TimeRecorder {
   readonly #journal: Journal;
-  readonly #machine: Pick<Machine, "state" | "leading">;
+  readonly #machine: Pick<Machine, "state" | "changes" | "leading">;
   readonly #clock: ClusterTime;
   readonly #startedAt: Millis;
   /** The state's digest after the last record of this class. */
   #digest: number | undefined;
+  /** The position among the changes at which no channel needed a record. */
+  #needlessAt = 0;
   #isInFlight = false;
 
-  constructor(journal: Journal, machine: Pick<Machine, "state" | "leading">, clock: ClusterTime) {
+  constructor(journal: Journal, machine: Pick<Machine, "state" | "changes" | "leading">, clock: ClusterTime) {
     [this.#journal, this.#machine, this.#clock] = [journal, machine, clock];
     this.#startedAt = clock.now();
   }
@@ -37,7 +39,7 @@ export class TimeRecorder {
     const [journal, { state, leading }, { reading }] = [this.#journal, this.#machine, this.#clock];
     if (this.#isInFlight || !leading || !journal.mayServe || !this.#clock.mayRecord) return;
     const { time } = state;
-    if (time === undefined && !state.channels.values().some(({ last }) => last > 0)) return;
+    if (time === undefined && !this.#isNeededBy(({ last }) => last > 0)) return;
     const isCurrent = time !== undefined && isSameClock(time, reading) &&
       !this.#isDue(millisFromNanos(reading.elapsed - time.elapsed), isFinal);
     if (isCurrent) return;
@@ -61,7 +63,15 @@ export class TimeRecorder {
     const hasNewMember = this.#clock.latestStart + START_TIME > this.#clock.now() - unrecorded;
     const interval = hasNewMember ? INTERVAL_MIN : isBusy ? BUSY_INTERVAL : IDLE_INTERVAL;
     if (!isFinal && unrecorded < Math.min(early, interval)) return false;
-    return isBusy || state.channels.values().some((channel) => this.#isAging(channel));
+    return isBusy || this.#isNeededBy((channel) => this.#isAging(channel));
+  }
+
+  #isNeededBy(needs: (channel: Channel) => boolean): boolean {
+    const { state, changes } = this.#machine;
+    if (changes.position() === this.#needlessAt) return false;
+    if (state.channels.values().some(needs)) return true;
+    this.#needlessAt = changes.position();
+    return false;
   }
 
   /** Whether the channel may hold something that expires. */

@@ -12,3 +12,4 @@ export {
 export { SnapshotGuard } from "./guard.ts";
 export { attachRestored, replaceState, stateOf } from "./restore.ts";
 export { encodeSnapshot, type FirstOf, SnapshotWriter } from "./writer.ts";
+export { ChannelChanges } from "./changes.ts";

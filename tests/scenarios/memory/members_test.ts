@@ -110,7 +110,8 @@ siteTest("a forced membership deletes an oversized stream, and keeps the others"
   for (const node of [...nodes, nodes[0]!]) assert.equal(await force(node, "$JS.K"), "");
   for (const node of nodes) node.start();
   await site.sleep(6_000);
-  for (const { log } of nodes) {
+  for (const { log, files } of nodes) {
+    assert.deepEqual(["A", "K"].map((name) => files.exists(`/data/streaming/$JS.${name}`)), [true, false]);
     assert.equal(log.count(/takes the most|lost|\$JS\.K/), 0);
   }
   nodes[0]!.kill();

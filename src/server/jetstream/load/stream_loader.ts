@@ -17,7 +17,7 @@ import {
 import { isLoading, loadingName } from "../../../protocol/operations/load_operations.ts";
 import { runAtOnce } from "../../../protocol/steps.ts";
 import type { Nanos } from "../../../protocol/units.ts";
-import { type Channel, refusalToCapture } from "../../../streaming/mod.ts";
+import { Agenda, type Channel, refusalToCapture } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import { errorOf, refusalByAge, refusalByVersion } from "../errors.ts";
 import { KeyedQueue } from "../keyed_queue.ts";
@@ -49,6 +49,7 @@ export class StreamLoader {
   readonly #deps: LoaderDependencies;
   /** The temporary names of the streams that this server is loading. */
   readonly #active = new Set<string>();
+  #agenda: Agenda | undefined;
   #cleanup: Promise<void> | undefined;
 
   constructor(deps: LoaderDependencies) {
@@ -164,10 +165,12 @@ export class StreamLoader {
   /** Deletes the loading streams that this server is not loading. The leader calls it about once a second. */
   async deleteAbandoned(): Promise<void> {
     while (this.#cleanup !== undefined) await this.#cleanup;
-    const { state, leading } = this.#deps.machine;
-    if (!leading) return;
-    const abandoned = [...state.streams.values()]
-      .filter(({ stream }) => isLoading(stream) && !this.#active.has(stream.config.name));
+    const { machine } = this.#deps;
+    if (!machine.leading) return;
+    const agenda = this.#agenda ??= new Agenda(machine);
+    const loading = agenda.takeStreams().filter(({ stream }) => isLoading(stream));
+    for (const { name } of loading) agenda.again(name);
+    const abandoned = loading.filter(({ stream }) => !this.#active.has(stream.config.name));
     if (abandoned.length > 0) {
       await (this.#cleanup = this.#deleteAll(abandoned).finally(() => this.#cleanup = undefined));
     }

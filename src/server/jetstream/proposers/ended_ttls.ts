@@ -3,7 +3,7 @@ import { type MessageLog, searchFrom } from "../../../ports/store.ts";
 import type { ClockSteps } from "../../../protocol/clock_steps.ts";
 import type { Ages, TimeMark } from "../../../protocol/elapsed_time.ts";
 import { readPublishConditions } from "../../../protocol/jetstream/core.ts";
-import { millisFromNanos, type Sequence } from "../../../protocol/units.ts";
+import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { goneAt, MessageExpiries, NEVER } from "../../../streaming/mod.ts";
 
 type Offset = Pick<TimeMark, "first" | "offset">;
@@ -20,7 +20,7 @@ const ttlsAhead = new WeakMap<MessageExpiries, { readonly ttls: MessageExpiries;
 export async function endedTtls(
   deadlines: MessageExpiries,
   messages: MessageLog,
-  { marks, steps, now }: Ages,
+  { marks, steps, now }: Pick<Ages, "marks" | "steps" | "now">,
   most: number,
 ): Promise<Sequence[]> {
   if (deadlines.next === Infinity) return [];
@@ -66,6 +66,21 @@ export async function endedTtlsAhead(
   const due = known.ttls.due(millisFromNanos(now - mark.at), most);
   for (const sequence of due) if (!deadlines.has(sequence)) known.ttls.delete(sequence);
   return due.filter((sequence) => deadlines.has(sequence));
+}
+
+/** Whether a TTL may end within `time`, after a call of {@link endedTtlsAhead}. Rejects with StoreFailed. */
+export async function mayEndWithin(
+  deadlines: MessageExpiries,
+  messages: MessageLog,
+  { marks, steps, now }: Ages,
+  time: Nanos,
+): Promise<boolean> {
+  if (deadlines.next === Infinity) return false;
+  const [[mark], ahead] = [marks, ttlsAhead.get(deadlines)];
+  if (mark && ahead && (ahead.next < mark.first || ahead.ttls.next <= millisFromNanos(now + time - mark.at))) {
+    return true;
+  }
+  return (await endedTtls(deadlines, messages, { marks, steps, now: now + time }, 1)).length > 0;
 }
 
 /** Locates the steps among the messages. Nodes have listed a step seconds apart, so its middle divides them. */

@@ -11,10 +11,10 @@ import { runsOf } from "../../../protocol/operations/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { hasDormantTtls, indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
-import { firstYounger, type Timers } from "../../replica/mod.ts";
+import { AgingAgenda, firstYounger, type Timers } from "../../replica/mod.ts";
 import { readStored } from "../read/stored_copy.ts";
 import type { StreamDependencies } from "../api/streams.ts";
-import { endedTtls, endedTtlsAhead } from "./ended_ttls.ts";
+import { endedTtls, endedTtlsAhead, mayEndWithin } from "./ended_ttls.ts";
 import { isLoading } from "../../../protocol/operations/load_operations.ts";
 import { appliesTo, Feature, isBehind } from "../../../protocol/features.ts";
 
@@ -32,18 +32,29 @@ const encoder = new TextEncoder();
 
 export class MessageExpirer {
   readonly #deps: StreamDependencies & { readonly timers: Timers };
+  readonly #agenda: AgingAgenda;
+  #version: number | undefined;
 
   constructor(deps: StreamDependencies & { readonly timers: Timers }) {
     this.#deps = deps;
+    this.#agenda = new AgingAgenda(deps.machine, deps.clock);
+  }
+
+  follow(): void {
+    this.#agenda.reset();
   }
 
   /** Runs rounds while this server leads. */
   async watch(): Promise<void> {
-    const { machine, timers, clock, outbound, journal } = this.#deps;
+    const { timers, clock, outbound, journal } = this.#deps;
     let next = clock.now() + ROUND_INTERVAL_MAX;
     if (outbound.leading && journal.mayServe) {
-      await this.#raiseVersions();
-      for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
+      if (journal.operationsVersion !== this.#version) this.#agenda.reset();
+      this.#version = journal.operationsVersion;
+      this.#agenda.followClock();
+      const streams = this.#agenda.takeStreams();
+      await this.#raiseVersions(streams);
+      for (const channel of streams.filter(hasExpiringMessages)) {
         const wall = clock.wall();
         const hasRemoved = await this.#removeFrom(channel);
         const left = (channel.stream?.contents.nextExpiry ?? Infinity) - millisFromNanos(wall);
@@ -51,17 +62,18 @@ export class MessageExpirer {
         if (hasRemoved || left > 0) next = Math.min(next, clock.now() + left);
       }
     }
-    if (!outbound.leading) return;
+    if (!outbound.leading) return this.follow();
     timers.set("jetstream/time", Math.max(next, clock.now() + ROUND_INTERVAL_MIN), () => void this.watch());
   }
 
   /** Once every member has announced a newer operations version, its rules apply to the existing streams too. */
-  async #raiseVersions(): Promise<void> {
-    const { machine, journal: { operationsVersion: version } } = this.#deps;
+  async #raiseVersions(streams: readonly StreamChannel[]): Promise<void> {
+    const { operationsVersion: version } = this.#deps.journal;
     if (version === undefined) return;
     // An update would give a loading stream an index. It is raised when its load has finished.
-    const operations = [...machine.state.streams.values()]
-      .filter(({ stream }) => isBehind(stream, this.#deps.journal) && !isLoading(stream))
+    const behind = streams.filter(({ stream }) => isBehind(stream, this.#deps.journal) && !isLoading(stream));
+    for (const { name } of behind) this.#agenda.again(name);
+    const operations = behind
       .slice(0, RAISED_AT_ONCE)
       .map(({ name: channel }): Operation => ({ kind: "set stream", channel, config: "", created: 0n, version }));
     if (operations.length === 0) return;
@@ -76,7 +88,11 @@ export class MessageExpirer {
   async #removeFrom(channel: StreamChannel): Promise<boolean> {
     try {
       const due = await this.#dueIn(channel);
-      if (due.length === 0) return false;
+      if (due.length === 0) {
+        await this.#agenda.rest(channel, (time) => this.#mayExpireWithin(channel, time));
+        return false;
+      }
+      this.#agenda.again(channel.name);
       const { markers, putOff } = await this.#markersFor(channel, due, this.#deps.clock.wall());
       const { name, incarnation } = channel;
       const removed = runsOf(putOff.size === 0 ? due : due.filter((sequence) => !putOff.has(sequence)));
@@ -90,8 +106,19 @@ export class MessageExpirer {
     } catch (error) {
       // The next round or the next leader retries.
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
+      this.#agenda.again(channel.name);
       return false;
     }
+  }
+
+  async #mayExpireWithin(channel: StreamChannel, time: Nanos): Promise<boolean> {
+    const { index, config } = channel.stream;
+    const messages = this.#deps.recorder.channels.get(channel.name)?.messages;
+    if (index?.isComplete !== true || messages === undefined) return true;
+    const ages = this.#deps.clock.agesIn(channel);
+    if (await mayEndWithin(index.ending, messages, ages, time)) return true;
+    if (config.allow_msg_ttl !== true || config.max_age === 0 || index.size === 0) return false;
+    return time >= config.max_age || await firstYounger(messages, ages, BigInt(config.max_age) - time) > index.first;
   }
 
   /** Returns the expired sequences in ascending order. */

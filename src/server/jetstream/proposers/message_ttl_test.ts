@@ -6,6 +6,7 @@ import { millisFromNanos } from "../../../protocol/units.ts";
 import { SubjectIndex } from "../../../streaming/contents/subject_index.ts";
 import { ClusterTime, Timers } from "../../replica/mod.ts";
 import { MessageExpirer } from "./message_ttl.ts";
+import { ChannelChanges } from "../../../streaming/mod.ts";
 
 /** A stream with one message that has a TTL of one second, and one without a TTL. */
 const NO_TIME = {
@@ -26,7 +27,7 @@ function watched() {
     name: "s",
     incarnation: 7,
     timeMarks: [],
-    stream: { index, contents: index, config: { max_age: 0, allow_msg_ttl: true } },
+    stream: { index, contents: index, account: "", config: { name: "s", max_age: 0, allow_msg_ttl: true } },
   };
   const commits: { readonly at: number; readonly operations: readonly Operation[] }[] = [];
   const journal = {
@@ -40,10 +41,11 @@ function watched() {
       return [{ kind: "done" }];
     },
   };
+  const channels = new Map([["s", channel]]);
   const parts = {
     clock: new ClusterTime({ clock, log: silentLog, cluster: journal, ...NO_TIME }),
     ...{ journal, timers: new Timers(clock), outbound: { leading: true }, publisher: { flush: () => {} } },
-    machine: { state: { streams: new Map([["s", channel]]) } },
+    machine: { state: { streams: channels, channels }, changes: new ChannelChanges(channels as never) },
     recorder: { channels: new Map([["s", { messages: { last: 1 } }]]) },
   };
   const times = new MessageExpirer(parts as unknown as ConstructorParameters<typeof MessageExpirer>[0]);
