@@ -1,6 +1,7 @@
 /** What a quiet server and a start cost, counted in visits, timers and turns. */
 import assert from "node:assert/strict";
 import { StreamingServer } from "../../../src/server/mod.ts";
+import { FileMessageLog } from "../../../src/store/file/messages/mod.ts";
 import { MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { addConsumer, client, create, headers, put } from "../memory/support.ts";
 
@@ -16,6 +17,7 @@ for (const nodes of [1, 3] as const) {
   Deno.test(`${nodes} idle nodes visit no stream or consumer, and set no timer for one`, async () => {
     const servers: StreamingServer[] = [];
     const { start } = StreamingServer.prototype;
+    const { maintain } = FileMessageLog.prototype;
     StreamingServer.prototype.start = function () {
       servers.push(this);
       return start.call(this);
@@ -38,6 +40,10 @@ for (const nodes of [1, 3] as const) {
       await site.sleep(15_000);
       const visitors = new Set<string | undefined>();
       const visit = () => visitors.add(new Error().stack?.split("\n").slice(3, 6).join());
+      FileMessageLog.prototype.maintain = function (now) {
+        visit();
+        maintain.call(this, now);
+      };
       for (const { machine, recorder } of servers) {
         for (const name of ["$JS.N18", "$JS.N19"]) {
           for (const key of ["stream", "consumers", "limits"] as const) {
@@ -45,12 +51,14 @@ for (const nodes of [1, 3] as const) {
           }
           const { messages } = recorder.channels.get(name)!;
           watch(messages, "count", visit);
-          watch(messages as typeof messages & { maintain: unknown }, "maintain", visit);
         }
       }
       assert.ok(await idleTimers() < usual + 20, `${timers} timers, and ${usual} without streams`);
       assert.deepEqual([...visitors], []);
-    }).finally(() => StreamingServer.prototype.start = start);
+    }).finally(() => {
+      StreamingServer.prototype.start = start;
+      FileMessageLog.prototype.maintain = maintain;
+    });
   });
 }
 

@@ -121,4 +121,11 @@ siteTest("a forced membership deletes an oversized stream, and keeps the others"
   assert.equal((await nats.api("STREAM.MSG.GET.A", { last_by_subj: "A.last" })).message.seq, seq);
   assert.equal(await create(nats, "K", BUCKET), undefined);
   assert.equal((await put(nats, keyOf(0))).seq, 1);
+
+  // Now only the log has the stream.
+  const last = site.leader!;
+  for (const node of nodes.splice(0, 3, last)) node.kill();
+  assert.equal(await force(last, "$JS.K"), "");
+  await last.restart();
+  assert.deepEqual((await (await client(last)).api("STREAM.NAMES")).streams, ["A"]);
 });
