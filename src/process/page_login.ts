@@ -132,6 +132,7 @@ export class PageLogin {
     const asked = objectIn(await text?.(JSON_LENGTH_MAX));
     if (asked === undefined) return failure(400, "the request is not a JSON object, or exceeds 1 MiB");
     if (path === "/streaming/order") return await this.#command(session, asked);
+    if (this.#needsCertificate) return failure(403, "NATS requires a client certificate: use a NATS client for this");
     if (path === "/streaming/publish") return await this.#publish(session, asked);
     const { connection } = session.commands;
     if (asked.id === undefined) {
@@ -143,6 +144,13 @@ export class PageLogin {
     if (asked.stop !== true) return json(200, this.#watches.take(connection, asked.id));
     this.#watches.end(connection, asked.id);
     return json(200, {});
+  }
+
+  /** The relay presents the server's certificate, which must not stand in for that of a user. */
+  get #needsCertificate(): boolean {
+    const { natsServer, tls } = this.#deps.options.streaming;
+    if (natsServer !== "") return tls.clientCert !== "";
+    return this.#nats.tls?.verify === true || this.#nats.tls?.verifyAndMap === true;
   }
 
   async #publish(session: PageSession, asked: Asked): Promise<HttpResponse> {

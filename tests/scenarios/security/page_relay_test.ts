@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect, headers } from "@nats-io/transport-node";
+import { certificatePath } from "../../support/certificates.ts";
 import { eventually } from "../../support/deadline.ts";
 import { pageSession } from "../../support/monitoring/page_session.ts";
 import { scenario } from "../../support/scenario.ts";
@@ -82,4 +83,24 @@ scenario("the page relays only what its user may do", async (fixture) => {
     server.signal("SIGHUP");
     await eventually(async () => (await app("watch", { id })).status === status || undefined, `status ${status}`);
   }
+});
+
+scenario("the server's certificate lets no user of the page publish or watch", async (fixture) => {
+  const file = (name: string) => JSON.stringify(certificatePath(name));
+  const start = async (mode: string) => {
+    Deno.writeTextFileSync(
+      `${fixture.folder}/a.conf`,
+      `authorization { users: [{ user: "client.test", password: p }] }
+      tls { cert_file: ${file("server.pem")}, key_file: ${file("server.key")}
+        ca_file: ${file("authority.pem")}, ${mode}: true }
+      streaming { page_login: true, username: "client.test", password: p, secure: true
+        tls { client_cert: ${file("client.pem")}, client_key: ${file("client.key")} } }`,
+    );
+    return await (await fixture.server(["-c", "a.conf", "-m", "-1"])).server.monitorUrl();
+  };
+  const post = await pageSession(await start("verify"), "client.test", "p");
+  for (const path of ["publish", "watch"]) {
+    assert.match((await post(path, { subject: "a", subjects: ["a"] })).error, /requires a client certificate/);
+  }
+  await assert.rejects(pageSession(await start("verify_and_map"), "client.test", "wrong"), /401/);
 });
