@@ -44,7 +44,7 @@ Deno.test("every listener takes a free port and can be dialled, and a console ge
   };
   const logger = { ...console, info: write, warn: write, error: write };
   await using peer = await startServer({ port: 0, http_port: 0, configuration }, { logger });
-  await using broker = await startServer({ port: 0, jetstream: true, mqtt: 0 });
+  await using broker = await startServer({ port: 0, jetstream: true, mqtt: -1 });
   for (const url of [peer.url, peer.routeUrl, peer.leafUrl, peer.webSocketUrl, peer.monitorUrl, broker.mqttUrl]) {
     const { hostname, port } = new URL(url);
     assert.equal(hostname, "127.0.0.1", url);

@@ -12,7 +12,7 @@ export const COMMAND_FLAGS: readonly string[] = [
 ];
 
 /** For these ports 0 means any free port, as is usual in JavaScript. The command line uses -1. */
-const PORTS = ["p", "port", "m", "http_port", "ms", "https_port", "mqtt"];
+const PORTS = ["p", "port", "m", "http_port", "ms", "https_port"];
 
 const DURATION = /^[+-]?(?:0|(?:[\d.]+(?:ns|us|µs|μs|ms|s|m|h))+)$/;
 const SIZE = /^-?\d+(?:[kmgtpe]b?)?$/i;
