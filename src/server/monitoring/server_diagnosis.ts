@@ -99,9 +99,7 @@ function diagnoseNode(cluster: Cluster, member: Member, isAbsent: (member: Membe
   if (voter && lag <= NODE_LAG_MAX) return undefined;
   return {
     ...{ code: "node_behind", level: voter ? "warning" : "notice", about },
-    cause: voter
-      ? `It ${lacks}${isAbsent(member) ? ", and has not responded to a new heartbeat" : ""}.`
-      : "It is a learner, and votes once it has caught up.",
+    cause: voter ? `It ${lacks}.` : "It is a learner, and votes once it has caught up.",
     remedy: "Wait if its lag shrinks. Otherwise check that it runs, and its disk, network and log.",
   };
 }
