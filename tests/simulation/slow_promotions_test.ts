@@ -6,11 +6,13 @@ import { assertSound } from "./simulation.ts";
 import { withSlowPromotions } from "./slow_promotions.ts";
 
 Deno.test("in simulation, STAN clients lose nothing if promotions are slow and some are abandoned", async () => {
-  const { abandoned } = await withSlowPromotions(10, async () => {
-    for (let seed = 1; seed <= rounds(6, 20); seed++) {
+  let abandoned = 0;
+  // Which seed abandons a promotion changes with the server's code.
+  for (let seed = 1; seed <= (abandoned === 0 ? 60 : rounds(6, 20)); seed++) {
+    abandoned += (await withSlowPromotions(10, async () => {
       assertSound(serverSimulation, await serverSimulation.run(seed, { trace: false }));
-    }
-  });
+    })).abandoned;
+  }
   assert.ok(abandoned > 0);
 });
 
