@@ -21,6 +21,7 @@ const ACCOUNTS = `accounts {
     { user: viewer, password: p, permissions: {
       publish: ["$JS.API.STREAM.INFO.*", "$JS.API.STREAM.MSG.GET.*", "$JS.API.CONSUMER.INFO.>"], subscribe: "_INBOX.>"
     } }
+    { user: operator, password: p, permissions: { publish: "_STAN.admin.>", subscribe: "_INBOX.>" } }
     { user: sensor, password: p, permissions: { publish: "sensors.>", subscribe: "_INBOX.>" } }
   ] }
   OTHER { jetstream: enabled, users: [{ user: other, password: p }] }
@@ -278,6 +279,14 @@ async function denied({ go, press, fill, shows }: Driver) {
   }
 }
 
+async function purgeByAdminCommand({ go, press, shows, confirm }: Driver, nats: NatsConnection) {
+  await go("consumers?stream=JOBS");
+  await shows("JOBS.mail");
+  await press("Purge …");
+  await confirm("Purge");
+  assert.equal((await (await jetstreamManager(nats)).streams.info("JOBS")).state.messages, 0);
+}
+
 async function otherAccount({ go, press, fill, shows, confirm, text }: Driver) {
   await go("streams");
   await press("New stream");
@@ -325,6 +334,8 @@ scenario("an administrator does each task on the status page, and other users ar
   await become("sensor");
   await driver.go("consumers?stream=ORDERS&text=book");
   await driver.shows('user "sensor" may not do that');
+  await become("operator");
+  await purgeByAdminCommand(driver, nats);
   await become("other");
   await otherAccount(driver);
   await become("admin");

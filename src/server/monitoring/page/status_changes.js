@@ -30,7 +30,7 @@ export function deleteStream(stream) {
 }
 
 /** The sequence is always sent, so that a message which arrives meanwhile stays. */
-export function purgeStream({ name }, filter, newest) {
+export function purgeStream({ name, channel, account }, filter, newest) {
   ask({
     ...{ title: `Purge stream ${name}?`, fields: [upTo(newest)], label: "Purge", isDestructive: true },
     effect: ({ last }) =>
@@ -38,7 +38,16 @@ export function purgeStream({ name }, filter, newest) {
       `${filter ? "Other subjects and later" : "Later"} messages stay. It cannot be undone.`,
     command: ({ last }) =>
       nats("stream", "purge", name, ...filter ? [`--subject=${filter}`] : [], `--seq=${Number(last) + 1}`),
-    act: ({ last }) => api(`STREAM.PURGE.${name}`, { filter: filter || undefined, seq: Number(last) + 1 }),
+    async act({ last }) {
+      const before = Number(last) + 1;
+      try {
+        await api(`STREAM.PURGE.${name}`, { filter: filter || undefined, seq: before });
+      } catch (error) {
+        // A user of the streaming account may have only the admin command, which takes no filter.
+        if (error.status !== 403 || filter || account !== undefined) throw error;
+        await command("channel.purge", { channel, before });
+      }
+    },
   });
 }
 
