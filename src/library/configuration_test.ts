@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { startServer } from "../../testing.ts";
+import { startServer } from "./testing.ts";
 
 const here = { addr: "127.0.0.1", port: 0 } as const;
 const withClient = { sanitizeOps: false, sanitizeResources: false };
@@ -54,7 +54,7 @@ Deno.test("every listener takes a free port and can be dialled, and a console ge
 });
 
 Deno.test("testing.ts gives the type checker four files", async () => {
-  const args = ["info", "--json", fileURLToPath(new URL("../../testing.ts", import.meta.url))];
+  const args = ["info", "--json", fileURLToPath(new URL("./testing.ts", import.meta.url))];
   const { stdout } = await new Deno.Command(Deno.execPath(), { args }).output();
   assert.equal(JSON.parse(new TextDecoder().decode(stdout)).modules.length, 4);
 });
