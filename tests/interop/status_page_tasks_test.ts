@@ -340,6 +340,7 @@ scenario("an administrator does each task on the status page, and other users ar
   await otherAccount(driver);
   await become("admin");
   await deletions(driver, nats);
-  assert.deepEqual(page.complaints.filter((text) => !text.includes("status of 403")), []);
+  // A refresh that is in flight at a sign-out gets 401.
+  assert.deepEqual(page.complaints.filter((text) => !/status of 40[13]/.test(text)), []);
   assert.deepEqual([...page.origins], [base]);
 }, { ignore: !hasBrowser });

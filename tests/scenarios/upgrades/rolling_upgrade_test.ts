@@ -58,7 +58,8 @@ class Nodes {
     await eventually(async () => {
       for (const process of this.processes) assert.ok(process.running, process.tail());
       const { role, node_id: preferred } = await this.#page(node) ?? {};
-      if (role === "Leader") return true;
+      // A restarted node can be elected seconds before it has replayed its log.
+      if (role === "Leader") return this.processes[node]!.isPromoted || undefined;
       const request = JSON.stringify({ placement: { preferred } });
       await nc.request("$JS.API.STREAM.LEADER.STEPDOWN.ORDERS", request, { timeout: TIMEOUT }).catch(() => {});
     }, `the leadership of node ${node}`);
