@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { scenario } from "../support/scenario.ts";
-import { serverCommand } from "../support/processes/server_process.ts";
+import { sourceCommand } from "../support/processes/server_process.ts";
 
 const root = new URL("../../", import.meta.url);
 
@@ -41,7 +41,7 @@ scenario("a new type of store is one file and one row", async (fixture) => {
   const table = Deno.readTextFileSync(`${copy}/src/compose/plugin_list.ts`);
   assert.ok(table.includes(TABLE));
   Deno.writeTextFileSync(`${copy}/src/compose/plugin_list.ts`, table.replace(TABLE, TABLE + ROW));
-  const command = serverCommand().map((each) => each.replace(fileURLToPath(root), `${copy}/`));
+  const command = sourceCommand().map((each) => each.replace(fileURLToPath(root), `${copy}/`));
 
   const { server, url } = await fixture.server(["-store", "tape"], { command });
   await server.line(/STREAM: Message store is TAPE$/);
@@ -68,4 +68,4 @@ console.log(server.url.startsWith("nats://"));
   const process = fixture.launch([], { command: program });
   assert.equal(await process.exit(), 0, process.lines.join("\n"));
   assert.equal(await process.output, "true\n");
-}, { ignore: serverCommand().length === 1 });
+});

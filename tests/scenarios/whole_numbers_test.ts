@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { Cluster } from "../support/processes/cluster.ts";
 import { type Scenario, scenario } from "../support/scenario.ts";
-import { isOwnServer, serverCommand, type ServerProcess } from "../support/processes/server_process.ts";
+import { isOwnServer, type ServerProcess, sourceCommand } from "../support/processes/server_process.ts";
 
-const TRACING = serverCommand().map((arg) => arg.startsWith("--v8-flags=") ? `${arg},--trace-generalization` : arg);
+const TRACING = sourceCommand().map((arg) => arg.startsWith("--v8-flags=") ? `${arg},--trace-generalization` : arg);
 
 /** Where each message's offsets, sequences and log indexes are kept. */
 const BUSY = [
@@ -44,7 +44,7 @@ async function talk(fixture: Scenario, url: string, name: string): Promise<void>
   await client.close();
 }
 
-const options = { ignore: !isOwnServer || serverCommand().length === 1 };
+const options = { ignore: !isOwnServer };
 
 scenario("a standalone server keeps hot-path fields as small integers, after a restart too", async (fixture) => {
   for (const name of ["first", "second"]) {

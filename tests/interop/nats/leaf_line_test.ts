@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../../support/deadline.ts";
 import { Hosts, networkScenario } from "../../support/processes/hosts.ts";
-import { serverCommand } from "../../support/processes/server_process.ts";
+import { serverCommand, sourceCommand } from "../../support/processes/server_process.ts";
 
 const CUT = 4_000;
 const LINE = ["root", "tbf", "rate", "1mbit", "burst", "32k", "latency", "50ms"];
@@ -28,7 +28,7 @@ networkScenario(
     assert.ok((await new Deno.Command(program, { args }).output()).success);
 
     const script = fileURLToPath(new URL("../../support/processes/lone_publisher.ts", import.meta.url));
-    const seller = [...serverCommand().slice(0, -1), script, "nats://127.0.0.1:4222", "seller", "orders"];
+    const seller = [...sourceCommand().slice(0, -1), script, "nats://127.0.0.1:4222", "seller", "orders"];
     const { lines } = fixture.launch([], { command: hosts.command("shop", seller) });
     const acked = () => lines.filter((line) => line.startsWith("acked ")).map((line) => Number(line.split(" ")[1]));
 

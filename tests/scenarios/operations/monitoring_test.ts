@@ -46,7 +46,8 @@ const rules: TwinRules = {
     // The machine and the run-time
     ...["go", "open_fds", "max_fds", "mem", "cores", "gomaxprocs", "cpu", "lang", "version"],
   ]),
-  added: new Set(["condition"]),
+  // Only a build has a commit and a date.
+  added: new Set(["condition", "git_commit", "build_date"]),
   loose: new Set(["subscriptions_list", "subscriptions_list_detail", "connect_urls", "urls"]),
   unordered: new Set(["subscriptions", "bar", "foo", "connections", "routes"]),
 };

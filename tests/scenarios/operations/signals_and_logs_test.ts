@@ -12,7 +12,12 @@ import { apiReply } from "../../support/jetstream/jetstream_dump.ts";
 import { freePort } from "../../support/ports.ts";
 import { quietConnect, RawNatsClient } from "../../support/nats/raw_nats_client.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
-import { isOwnServer, serverCommand, type ServerProcess } from "../../support/processes/server_process.ts";
+import {
+  isOwnServer,
+  serverCommand,
+  type ServerProcess,
+  sourceCommand,
+} from "../../support/processes/server_process.ts";
 import { DEFAULT_NATS_LIMITS } from "../../support/nats/default_limits.ts";
 
 const loopback = ["-a", "127.0.0.1", "-p", "-1"];
@@ -92,7 +97,7 @@ scenario("SIGUSR1 reopens the log file after it was renamed", async (fixture) =>
 });
 
 scenario("an unexpected error is written to the log file too", async (fixture) => {
-  const [deno, ...rest] = serverCommand();
+  const [deno, ...rest] = sourceCommand();
   const program = rest.pop()!;
   write(
     fixture,

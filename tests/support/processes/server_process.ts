@@ -12,9 +12,13 @@ const substitute = Deno.env.get("STREAMING_SERVER");
 /** Whether the scenarios run this repository's server, from its sources or a build, and not another one. */
 export const isOwnServer = substitute === undefined || substitute.startsWith(`${root}dist/`);
 
-/** The command that runs the server from its sources. */
+/** The command of the server under test: the substitute, or else the sources. */
 export function serverCommand(): readonly string[] {
-  if (substitute !== undefined) return [substitute];
+  return substitute === undefined ? sourceCommand() : [substitute];
+}
+
+/** The command that runs the server from its sources, for tests that change the runtime's arguments. */
+export function sourceCommand(): readonly string[] {
   const run = [Deno.execPath(), "run", "--quiet", ...ENGINE_FLAGS, "-A", "--no-check"];
   return [...run, "--config", `${root}deno.json`, `${root}cli.ts`];
 }

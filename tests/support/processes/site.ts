@@ -6,7 +6,7 @@ import { Hosts } from "./hosts.ts";
 import { natsServerPath } from "./nats_server.ts";
 import { CHANNEL } from "./publishing_load.ts";
 import type { Scenario } from "../scenario.ts";
-import { serverCommand, type ServerProcess } from "./server_process.ts";
+import { serverCommand, type ServerProcess, sourceCommand } from "./server_process.ts";
 import type { StanClient } from "../stan/stan_client.ts";
 
 export const NAMES = ["a", "b", "c"];
@@ -67,7 +67,7 @@ streaming {
 
   #startLoner(name: string): void {
     const script = fileURLToPath(new URL("lone_publisher.ts", import.meta.url));
-    const runScript = [...serverCommand().slice(0, -1), script, "nats://127.0.0.1:4222", `alone-${name}`, CHANNEL];
+    const runScript = [...sourceCommand().slice(0, -1), script, "nats://127.0.0.1:4222", `alone-${name}`, CHANNEL];
     this.loners.set(name, this.fixture.launch([], { command: this.hosts.command(name, runScript) }));
   }
 
