@@ -19,12 +19,13 @@ type Cause = Omit<Finding, "about">;
 
 /** The most sequences that a finding names. */
 const NAMED_MAX = 5;
-/** A consumer makes progress for this long after an ack. */
+/** After an ack, a consumer makes progress for its ack wait, and at least for this long. */
 const PROGRESS_TIME = nanosFromMillis(10_000);
 
 export function isAcknowledging({ jetstream, now }: Monitored, { consumer }: Subscription): boolean {
-  const ackedAt = consumer && jetstream?.ackedAt(consumer);
-  return ackedAt !== undefined && now - ackedAt < PROGRESS_TIME;
+  if (consumer === undefined) return false;
+  const ackedAt = jetstream?.ackedAt(consumer);
+  return ackedAt !== undefined && (now - ackedAt < PROGRESS_TIME || now - ackedAt < (consumer.config.ack_wait ?? 0));
 }
 
 /** A consumer that acknowledges is not stalled, but one of its messages may keep failing. */

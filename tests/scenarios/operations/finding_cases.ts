@@ -34,7 +34,7 @@ async function publish(site: MqttSite, count = 1, payload = "x"): Promise<void> 
 }
 
 /** Creates the stream and its consumer `w`. */
-async function worker(site: MqttSite, consumer: object = {}, stream: object = {}) {
+export async function worker(site: MqttSite, consumer: object = {}, stream: object = {}) {
   await setStream(site, stream);
   await api(site, "CONSUMER.CREATE.S.w", {
     stream_name: "S",
@@ -175,7 +175,7 @@ export const FINDING_CASES: Record<FindingCode, FindingCase> = {
       await publish(site, 3);
       await take("+ACK");
       yield void await take("-NAK");
-      yield void await site.sleep(11_000);
+      yield void await site.sleep(31_000);
       yield void await take("+ACK");
     },
   },

@@ -7,7 +7,7 @@ import { series, testRules } from "../../support/monitoring/alert_rules.ts";
 import { monitoredServer } from "../../support/monitoring/monitored_server.ts";
 import { MqttSite, SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { admin, ask } from "./edge_site.ts";
-import { type Examined, FINDING_CASES } from "./finding_cases.ts";
+import { type Examined, FINDING_CASES, worker } from "./finding_cases.ts";
 
 const { diagnose, metricsPage } = await loadReports();
 const query = new URLSearchParams();
@@ -71,6 +71,24 @@ siteTest("the gate of a rolling restart waits for nodes, and for nothing else", 
   follower!.start();
   await site.until(async () => reasonsToWait(...await state()).length === 0);
 });
+
+for (const limit of [1, 1_000]) {
+  siteTest(`a slow worker has no finding within its ack wait, with max_ack_pending ${limit}`, {}, async (site) => {
+    const { nats, pull, take } = await worker(site, { max_ack_pending: limit, ack_wait: 60e9 });
+    for (let i = 0; i < 5; i++) await ask(site.leader!, "s.a", "job");
+    await take("+ACK");
+    for (let i = 0; i < 2; i++) {
+      await pull();
+      const { reply } = await nats.next("s.a");
+      await site.sleep(55_000);
+      assert.deepEqual((await examine(site)).findings, []);
+      await nats.publish(reply, "+ACK");
+    }
+    await take();
+    await site.sleep(61_000);
+    assert.deepEqual((await examine(site)).findings.map(({ level }) => level), ["warning"]);
+  });
+}
 
 siteTest("a follower's misspelled limit is reported until it is corrected", { nodes: 3 }, async (site) => {
   const [follower] = site.followers;
