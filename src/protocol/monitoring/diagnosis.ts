@@ -98,3 +98,18 @@ const RANKS: Readonly<Record<Finding["level"], number>> = { error: 0, warning: 1
 export function bySeverity(a: Finding, b: Finding): number {
   return RANKS[a.level] - RANKS[b.level];
 }
+
+/** What may be wrong with a mirror or source that is running. */
+export interface CopyDoubts {
+  /** The messages that the origin has recently removed before they were copied. */
+  readonly missed: number;
+  /**
+   * The same for a copy with a filter, which cannot know their subjects. Unless `isCertain`, it may have passed them
+   * before a restart or a leader change.
+   */
+  readonly unread: { readonly count: number; readonly isCertain: boolean } | undefined;
+  /** The origin does not tell which stream it is. */
+  readonly isUnidentified: boolean;
+  /** The position at which it has recently continued although the origin may have been replaced. */
+  readonly unverified: number;
+}

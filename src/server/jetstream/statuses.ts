@@ -1,6 +1,6 @@
 /** Status messages: header-only messages that tell JetStream clients the state of their requests. */
 import type { MessageBus } from "../../ports/message_bus.ts";
-import type { Consumer } from "../../streaming/mod.ts";
+import { type Consumer, hasDeliveries } from "../../streaming/mod.ts";
 import type { Provenance } from "../../protocol/provenance.ts";
 
 const NONE = new Uint8Array(0);
@@ -24,7 +24,14 @@ export function sendNoResponders(bus: MessageBus, inbox: Uint8Array, subject: st
   sendStatus(bus, inbox, "503", subject === undefined ? {} : { "Nats-Subject": subject });
 }
 
-/** Returns the headers of an idle heartbeat, by which clients detect missed deliveries. */
-export function heartbeatOf({ delivered, group }: Consumer): Readonly<Record<string, number>> {
-  return { "Nats-Last-Consumer": delivered, "Nats-Last-Stream": group.lastSent };
+/**
+ * Returns the headers of an idle heartbeat, by which clients detect missed deliveries. A mirror or source without acks
+ * also learns that its filter matches nothing up to the stream's end, as on nats-server.
+ */
+export function heartbeatOf(consumer: Consumer): Readonly<Record<string, number>> {
+  const { config, delivered, group, sub: { channel } } = consumer;
+  const isAtEnd = config.direct === true && config.ack_policy === "none" && channel.stream.contents.knowsSequences &&
+    !hasDeliveries(consumer);
+  const reached = isAtEnd ? Math.max(group.lastSent, channel.last) : group.lastSent;
+  return { "Nats-Last-Consumer": delivered, "Nats-Last-Stream": reached };
 }

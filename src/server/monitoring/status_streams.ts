@@ -4,6 +4,7 @@ import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
 import { type Channel, type Consumer, isIndexed, type StorageBytes, type StreamChannel } from "../../streaming/mod.ts";
 import { byBytes } from "../../protocol/bytes/text.ts";
+import type { CopyDoubts } from "../../protocol/monitoring/diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { highestFirst, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
@@ -14,20 +15,14 @@ import type { Nanos } from "../../protocol/units.ts";
 /** What the status page reads from the JetStream service. */
 export interface JetStreamState {
   contents(channel: StreamChannel): { first: number; count: number; bytes: number; subjects: number };
-  sources(channel: Channel): readonly {
+  sources(channel: Channel): readonly (Partial<CopyDoubts> & {
     readonly name: string;
     readonly lag: number;
     /** Nanoseconds since the last contact; -1 before the first. */
     readonly active: number;
     readonly error?: { readonly description: string; readonly err_code?: number };
     readonly external?: { readonly api: string };
-    /** The messages that the origin has recently removed before they were copied. */
-    readonly missed?: number;
-    /** The origin does not tell which stream it is. */
-    readonly isUnidentified?: boolean;
-    /** The position at which it has recently continued although the origin may have been replaced. */
-    readonly unverified?: number;
-  }[];
+  })[];
   waitingPulls(consumer: Consumer): number | undefined;
   hasSubscriber(consumer: Consumer): boolean;
   ackedAt(consumer: Consumer): Nanos | undefined;

@@ -74,7 +74,7 @@ function restartText({ account, config }: Stream, { name, external }: Source): s
 
 /** What may be wrong with a copy that is running. */
 function sourceDoubts(stream: Stream, source: Source): Cause[] {
-  const { missed = 0, isUnidentified = false, unverified = 0 } = source;
+  const { missed = 0, unread, isUnidentified = false, unverified = 0 } = source;
   const causes: Cause[] = [];
   if (missed > 0) {
     causes.push({
@@ -84,6 +84,17 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
       remedy:
         "If this stream was restored, only its former store has them. Otherwise raise the origin's limits, or give it " +
         "discard: new. This warning ends after an hour or a restart.",
+    });
+  }
+  if (unread !== undefined) {
+    causes.push({
+      code: "source_missed",
+      level: unread.isCertain ? "warning" : "notice",
+      cause: `${copyText(stream, source)} may lack up to ${counted(unread.count, "message", "messages")}: the origin ` +
+        (unread.isCertain
+          ? "removed them before they were read, and they may have matched the filter."
+          : "has removed them, and since a restart or leader change it is unknown whether they were read."),
+      remedy: "Raise the origin's limits so that they outlast an outage. This finding ends after an hour.",
     });
   }
   const allow = "Export or allow STREAM.INFO of the origin.";

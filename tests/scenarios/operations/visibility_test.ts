@@ -5,7 +5,21 @@ import { firing, series, testRules } from "../../support/monitoring/alert_rules.
 import { MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { MemoryFiles } from "../../support/virtual/memory_files.ts";
-import { admin, ALL, ask, edgeConfig, HUB, order, payloadsOf, startEdge } from "./edge_site.ts";
+import {
+  admin,
+  ALL,
+  ask,
+  causesAt,
+  edgeConfig,
+  HUB,
+  order,
+  payloadsOf,
+  RECONNECT,
+  recreateOutbox,
+  replaceDisk,
+  startEdge,
+  withOrigin,
+} from "./edge_site.ts";
 
 /** Expects one problem with these alerts, or none. Returns the text of its finding. */
 type Expect = (node: SiteNode, code?: string, ...alerts: string[]) => Promise<string>;
@@ -161,6 +175,39 @@ conditionTest("a source that has missed messages", { config: HUB }, async (site,
   await orderDuringOutage("de");
   await expect(hub);
   assert.equal(await payloadsOf(hub, "ALL"), "acde");
+});
+
+conditionTest("a source with a filter whose origin has removed messages", { config: HUB }, async (site, expect) => {
+  const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+  await recreateOutbox(edge, { max_msgs: 1 });
+  await ask(hub, "$JS.API.STREAM.CREATE.ALL", withOrigin(ALL, { filter_subject: "orders.new" }));
+  await site.sleep(10_000);
+  const publishOthers = async () => {
+    for (const payload of "xyz") await ask(edge, "orders.other", payload);
+    await site.sleep(10_000);
+  };
+  const orderDuringOutage = async (payloads: string) => {
+    site.cut.add("shop>a").add("a>shop");
+    site.net.break((from) => from === "shop");
+    await order(edge, payloads);
+    await site.sleep(RECONNECT);
+    site.cut.clear();
+    await site.sleep(RECONNECT);
+  };
+  await order(edge, "a");
+  await publishOthers();
+  await orderDuringOutage("");
+  assert.deepEqual(await causesAt(hub), []);
+
+  for (const payloads of ["bcd", "ef", ""]) await orderDuringOutage(payloads);
+  assert.match(await expect(hub, "source_missed", "StreamingSourceMissedMessages"), /may lack up to 3 messages/);
+  assert.equal(await payloadsOf(hub, "ALL"), "adf");
+
+  await publishOthers();
+  await replaceDisk(hub, hub.files.afterKill());
+  await site.sleep(RECONNECT);
+  await expect(hub);
+  assert.match(`${await causesAt(hub)}`, /may lack up to 2 messages.*unknown whether they were read/);
 });
 
 conditionTest("a disk that is nearly full", {}, async (site, expect) => {

@@ -24,6 +24,11 @@ export interface MessageSink {
   identify(found: OriginIdentity): Promise<boolean>;
   /** The origin has removed this many messages after the position before they were copied. */
   missed(count: number): void;
+  /**
+   * The origin has removed this many messages that may have matched the filter. Unless `isCertain`, a reader before a
+   * restart may have passed them.
+   */
+  unread(count: number, isCertain: boolean): void;
   /** The copy has continued after `position` without knowing whether the origin was recreated. */
   unverified(position: Sequence): void;
   /** The consumer of an earlier stream of this name was deleted on the origin. */

@@ -60,7 +60,14 @@ export class MirrorReader {
   #inconclusive = 0;
   #retryAfter = RETRY_FIRST;
   #lastPosition: Sequence = 0;
-  readonly status: OriginStatus = { heardAt: undefined, pending: 0, error: undefined, objection: undefined, misses: 0 };
+  readonly status: OriginStatus = {
+    heardAt: undefined,
+    pending: 0,
+    error: undefined,
+    objection: undefined,
+    misses: 0,
+    passed: undefined,
+  };
   /** At the last connection, the origin did not tell which stream it is. */
   isUnidentified = false;
 
@@ -179,9 +186,14 @@ export class MirrorReader {
   async #record({ consumer, dropped }: Connection, { position, created }: CopyProgress): Promise<boolean> {
     const { history, identity } = consumer;
     if (history === undefined) return this.#sink.identify({ created, identity });
-    // The removed messages need not have matched a filter.
     const isWhole = this.#origin.consumer === undefined && originFilters(this.#origin).every((each) => each === ">");
     if (isWhole) this.#sink.missed(Math.max(dropped, missedCount(history, position, created)));
+    // The origin counts what a durable consumer misses, and other consumers' acks remove messages there.
+    else if (!consumer.isDurable) {
+      const { passed } = this.status;
+      this.#sink.unread(missedCount(history, Math.max(position, passed ?? 0), created), passed !== undefined);
+      this.status.passed = Math.max(passed ?? 0, history.first - 1);
+    }
     return this.#sink.identify({ created: microsFromNanos(history.created), identity });
   }
 
@@ -211,6 +223,7 @@ export class MirrorReader {
 
   async #restart(problem: string, epoch: number): Promise<void> {
     this.#recent.forgetBefore(Infinity);
+    this.status.passed = undefined;
     await this.#sink.restart();
     if (epoch !== this.#epoch) return;
     this.status.objection = undefined;

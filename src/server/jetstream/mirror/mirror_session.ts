@@ -63,6 +63,8 @@ export interface OriginStatus {
   objection: ApiError | undefined;
   /** The consecutive sessions that have missed a delivery, with no new message since. */
   misses: number;
+  /** No message up to this sequence is left to copy; `undefined` before the origin has been checked. */
+  passed: Sequence | undefined;
 }
 
 export interface SessionDependencies {
@@ -321,6 +323,7 @@ export class MirrorSession {
     if (decision === "check repeats") return void this.#checkRepeats(this.#state.last.pending === 0);
     if (decision === "idle") {
       status.pending = 0;
+      status.passed = Math.max(status.passed ?? 0, received.lastSequence ?? 0);
       return this.#missesNothing();
     }
     this.#reply(required(flowSubject, "a flow control subject"), lastNumber !== undefined, decision === "acknowledge");

@@ -17,6 +17,7 @@ import {
   sourceKey,
   type StreamSource,
 } from "../../../protocol/jetstream/mod.ts";
+import type { CopyDoubts } from "../../../protocol/monitoring/diagnosis.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Publish } from "../../../protocol/operations/operations.ts";
 import type { Outcome } from "../../../protocol/operations/outcomes.ts";
@@ -97,6 +98,8 @@ export class MirrorWriter implements MessageSink {
   #refusal: ApiError | undefined;
   /** The messages that the origin removed first: `count` after `position`, and `earlier` before it. */
   #missed = { position: 0, count: 0, earlier: 0, at: -Infinity };
+  /** The removed messages that may have matched the filter. */
+  #unread = { count: 0, isCertain: false, at: -Infinity };
   /** The last position at which the copy has continued without evidence of its origin. */
   #unverified = { position: 0, at: -Infinity };
   /** Set during the commit of a restart. A session that began then would skip messages up to the former position. */
@@ -233,6 +236,18 @@ export class MirrorWriter implements MessageSink {
     );
   }
 
+  unread(count: number, isCertain: boolean): void {
+    if (count === 0) return;
+    const earlier = this.doubts().unread;
+    const at = this.#deps.clock.now();
+    this.#unread = { count: count + (earlier?.count ?? 0), isCertain: isCertain || earlier?.isCertain === true, at };
+    if (!isCertain) return;
+    this.#deps.log.warn(
+      `Stream "${this.#stream?.config.name}": its origin "${this.#origin.name}" has removed ${count} unread message(s) ` +
+        "that may have matched the filter",
+    );
+  }
+
   unverified(position: Sequence): void {
     const isKnown = this.#unverified.position === position;
     this.#unverified = { position, at: this.#deps.clock.now() };
@@ -244,12 +259,17 @@ export class MirrorWriter implements MessageSink {
     );
   }
 
-  /** What `doctor` reports beyond {@link status}. */
-  doubts(): { readonly missed: number; readonly isUnidentified: boolean; readonly unverified: Sequence } {
+  doubts(): CopyDoubts {
     const { count, earlier, at } = this.#missed;
     const isRecent = (time: Millis) => this.#deps.clock.now() - time < MISSED_LIFETIME;
     const unverified = isRecent(this.#unverified.at) ? this.#unverified.position : 0;
-    return { missed: isRecent(at) ? earlier + count : 0, isUnidentified: this.#reader.isUnidentified, unverified };
+    const unread = isRecent(this.#unread.at) ? this.#unread : undefined;
+    return {
+      missed: isRecent(at) ? earlier + count : 0,
+      unread,
+      isUnidentified: this.#reader.isUnidentified,
+      unverified,
+    };
   }
 
   replaced(consumer: string): void {
