@@ -121,9 +121,23 @@ scenario("npm install -g of a package made here", async (fixture) => {
   await user.passesSmokeTest(`${user.home}/npm/bin/nats-streaming-server`);
 }, { ignore: !isRepository });
 
+scenario("the README's first command serves JetStream and the status page", async (fixture) => {
+  const [start = ""] = commandsOf(blocksOf(readme.page)[0]?.text ?? "");
+  const [, task = ""] = /^npx -y deno@\S+ (.*) -m 8222$/.exec(start) ?? [];
+  const command = [Deno.execPath(), ...task.split(" ")];
+  const { server } = await fixture.server(["-m", "-1", "-dir", `${fixture.folder}/data`], { command, cwd: root });
+  const pid = Number((await server.line(/^\[(\d+)\].*is ready$/))[1]);
+  fixture.finally(() => endIfThere(pid));
+  const base = await server.monitorUrl();
+  assert.equal((await (await fetch(`${base}/jsz`)).json()).streams, 0);
+  assert.match(await (await fetch(base)).text(), /<html/);
+  Deno.kill(pid, "SIGINT");
+  assert.equal(await server.exit(), 0);
+});
+
 scenario("the README's commands, with the command that its install line provides", async (fixture) => {
   const user = new Newcomer(fixture);
-  const [install = ""] = commandsOf(blocksOf(readme.page)[0]?.text ?? "");
+  const [install = ""] = commandsOf(blocksOf(readme.page)[1]?.text ?? "");
   await user.type("sh", "-ec", `cd '${root}'; ${install}`);
   await follow(fixture, readme, [`${user.home}/npm/bin/nats-streaming-server`]);
 }, { ignore: !isRepository });

@@ -26,6 +26,7 @@ export interface Walkthrough extends ReaderOptions {
 
 /** Commands that are not run, by prefix, with the reason. */
 export const skippedCommands: Readonly<Record<string, string>> = {
+  "npx -y deno@2.9.6 task start": "tests/install covers it",
   "npx -y deno@2.9.6 task test": "it would run this test again",
   "curl -fsSLO $RELEASE": "tests/install covers it",
   "sh install.sh": "tests/install covers it",
@@ -126,7 +127,7 @@ export async function follow(fixture: Scenario, walkthrough: Walkthrough, comman
 /** All commands of the README, in their order and in one directory. */
 export const readme: Walkthrough = {
   page: "README.md",
-  sections: ["Install, test, run", "Publish and read", "Try a three-node cluster"],
+  sections: ["Run, test, install", "Publish and read", "Try a three-node cluster"],
   // After a kill, the nodes of `local-cluster` would still write for a moment.
   end: (reader) => reader.stop(),
 };
@@ -268,7 +269,7 @@ export const walkthroughs: readonly Walkthrough[] = [
       },
     },
   },
-  { page: "docs/monitoring.md", sections: ["Monitoring"] },
+  { page: "docs/monitoring.md", sections: ["Monitoring", "Signing in"] },
   {
     page: "docs/administration.md",
     sections: ["Channels", "Subscriptions", "Measuring a server"],
