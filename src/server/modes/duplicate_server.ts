@@ -11,7 +11,10 @@ import type { Millis } from "../../protocol/units.ts";
 /** Without another server, NATS reports at once that there are no responders. */
 const REPLY_TIMEOUT: Millis = 750;
 
-/** Rejects with StartFailed if another server replies for this cluster id. */
+/**
+ * Rejects with StartFailed if another server replies for this cluster id. One beyond a leaf connection only causes a
+ * warning: whether a host starts must not depend on how soon its link comes up.
+ */
 export async function refuseDuplicateServer(bus: MessageBus, info: ServerInfo, nuid: Nuid): Promise<void> {
   const { clusterId } = info;
   const probe = ConnectRequest.encode({ clientId: clusterId, heartbeatInbox: `_INBOX.${nuid.next()}` });
@@ -29,6 +32,8 @@ export async function refuseDuplicateServer(bus: MessageBus, info: ServerInfo, n
   if (response.error === "") {
     await bus.request(response.closeRequests, CloseRequest.encode({ clientId: clusterId }), REPLY_TIMEOUT);
   }
+  const subject = new TextEncoder().encode(info.discovery);
+  if (bus.isHeardAfar?.(subject) === true && bus.isHeardOverRoute?.(subject) !== true) return;
   throw new StartFailed(`discovered another streaming server with cluster ID "${clusterId}"`);
 }
 

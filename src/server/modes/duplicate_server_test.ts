@@ -68,6 +68,16 @@ Deno.test("another server that refuses the probe is detected too", async () => {
   assert.deepEqual(fixture.asked, ["cid"]);
 });
 
+Deno.test("a server beyond a leaf connection does not fail the start, unless another is beyond a route", async () => {
+  for (const [isRouted, outcome] of [[false, "nobody"], [true, found]] as const) {
+    const fixture = new Fixture();
+    Object.assign(fixture.bus, { isHeardAfar: () => true, isHeardOverRoute: () => isRouted });
+    fixture.respond(ConnectResponse.encode({ closeRequests: "closing" }));
+    assert.equal(await fixture.detect(), `${outcome} after 0 ms`);
+    assert.deepEqual(fixture.asked, ["cid", "close cid"]);
+  }
+});
+
 Deno.test("a reply after the timeout is ignored", async () => {
   const fixture = new Fixture();
   fixture.respond(ConnectResponse.encode({ closeRequests: "closing" }), 751);
