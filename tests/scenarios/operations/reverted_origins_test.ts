@@ -175,6 +175,26 @@ for (const [copy, clockError, isPurged] of [[ALL, 0n, true], [ALL, -HOUR, false]
   );
 }
 
+siteTest(
+  "a purged mirror warns of a reverted limits origin without the last copied message",
+  { config: HUB },
+  async (site) => {
+    const { hub, edge } = await reverted(site, "limits", MIRROR);
+    edge.setClockError(0n);
+    await order(edge, "g--i");
+    for (const seq of [5, 6]) await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq });
+    edge.kill();
+    await replaceDisk(hub, hub.files.afterKill());
+    await ask(hub, "$JS.API.STREAM.PURGE.ALL", "");
+    await replaceDisk(edge, edge.files);
+    await site.sleep(RECONNECT);
+    assert.match(
+      (await causesAt(hub)).join(),
+      /continued after message 6, and cannot tell whether the origin was replaced/,
+    );
+  },
+);
+
 for (const copy of [ALL, MIRROR]) {
   const kind = copy === ALL ? "source" : "mirror";
   for (const isReverted of [true, false]) {

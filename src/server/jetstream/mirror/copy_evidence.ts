@@ -37,10 +37,12 @@ export function verdictOfMessages(
   if (messages.some((message) => differs(message, stored.get(message.sequence)))) return "reused";
   const copy = stored.get(last.sequence);
   if ([known, copy?.time ?? copy?.timestamp ?? 0].some((time) => isSameMessage(last.time, { time }))) return "verified";
-  const isReused = last.sequence === progress.position
-    ? isOtherMessage(last.time, progress.atPosition)
-    : isNewer(last.time, progress) && (copy !== undefined || !isMirror);
-  if (isReused) return "reused";
+  if (last.sequence === progress.position) {
+    if (isOtherMessage(last.time, progress.atPosition)) return "reused";
+  } else if (isNewer(last.time, progress)) {
+    // A mirror forgets a time that was ahead, so without the copy this is a suspicion and no proof.
+    return copy === undefined && isMirror ? "unverified" : "reused";
+  }
   return copy?.checksum !== undefined && copy.time === undefined ? "verified" : "incomparable";
 }
 

@@ -52,5 +52,5 @@ Deno.test("a message that is newer than all copies refutes a source, but a mirro
   const verdicts = [false, true].map((isMirror) =>
     verdictOfMessages([{ ...FIFTH!, time: BigInt(70e9) }], { known: 0, stored: new Map(), isMirror }, PROGRESS)
   );
-  assert.deepEqual(verdicts, ["reused", "incomparable"]);
+  assert.deepEqual(verdicts, ["reused", "unverified"]);
 });
