@@ -97,7 +97,7 @@ function sourceDoubts(stream: Stream, source: Source): Cause[] {
       remedy: "Raise the origin's limits so that they outlast an outage. This finding ends after an hour.",
     });
   }
-  const allow = "Export or allow STREAM.INFO of the origin.";
+  const allow = "If the origin denies STREAM.INFO or STREAM.MSG.GET, export or allow them.";
   if (unverified > 0) {
     causes.push({
       code: "source_unverified",

@@ -179,7 +179,7 @@ export class OriginApi {
       const surveyed = this.#origin.consumer === undefined
         ? await surveyOrigin(position, atPosition, sight)
         : "unverified";
-      return verdictOfIdentity(surveyed, consumer.identity, progress.identity);
+      return verdictOfIdentity(surveyed, consumer, progress);
     }
     if (isRecreated(history, position, time, created)) return "new stream";
     if (history.first > position) return "verified";

@@ -151,7 +151,7 @@ export class MirrorReader {
     this.#inconclusive = 0;
     // On that release a consumer excludes all others from a work queue until it is deleted.
     if (consumer.mayReorder) this.#staleConsumer = consumer.name;
-    this.isUnidentified = consumer.history === undefined;
+    this.isUnidentified = consumer.history === undefined && consumer.identity === 0;
     if (continuation.warns) this.#sink.unverified(position);
     const isRecorded = await this.#record(connection, progress);
     if (epoch !== this.#epoch) return;

@@ -258,7 +258,8 @@ export class MirrorSession {
     const reset = `${apiSubject(origin, "CONSUMER.RESET")}.${this.#consumer.name}`;
     status.objection = failure(
       `nothing shows that the origin's messages ${first.sequence} to ${position} are the copied ones. Unless the origin ` +
-        `stream was restored, skip them there with: nats request ${shellWord(reset)} '{"seq":${position + 1}}'`,
+        `stream was restored, skip them there, where they stay until a purge: ` +
+        `nats request ${shellWord(reset)} '{"seq":${position + 1}}'`,
     );
     reconnect();
   }

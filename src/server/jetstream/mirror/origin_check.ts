@@ -31,7 +31,7 @@ export type Verdict =
   | "shorter"
   /** Nothing was compared: it lacks the message, the copy has no record of it, or there was no need. */
   | "incomparable"
-  /** It has refused a check. */
+  /** It has refused a check, or has a message that may be newer than the copied ones. */
   | "unverified";
 
 export interface Lookup {
@@ -67,10 +67,15 @@ export function verdictOfInfo({ history, last, held }: Evidence, progress: CopyP
 
 /**
  * For an origin that withholds its info. A restored stream or a rebuilt mirror can have a new identity and the same
- * messages, so a message that was compared takes precedence.
+ * messages, so a message that was compared, or that the session will compare, takes precedence.
  */
-export function verdictOfIdentity(surveyed: Verdict, found: number, known: number): Verdict {
-  return surveyed !== "verified" && found > 0 && known > 0 && found !== known ? "new stream" : surveyed;
+export function verdictOfIdentity(
+  surveyed: Verdict,
+  { identity: found, isDurable, start, pending }: Pick<OriginConsumer, "identity" | "isDurable" | "start" | "pending">,
+  { identity: known, position }: Pick<CopyProgress, "identity" | "position">,
+): Verdict {
+  const isCompared = surveyed === "verified" || (isDurable && start <= position && pending > 0);
+  return !isCompared && found > 0 && known > 0 && found !== known ? "new stream" : surveyed;
 }
 
 export type Continuation =

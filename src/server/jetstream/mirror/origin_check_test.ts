@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { consumerIn, type OriginConsumer } from "./mirror_protocol.ts";
 import type { CopyProgress } from "../../../streaming/mod.ts";
-import { continuationOf, droppedCount, verdictOfIdentity } from "./origin_check.ts";
+import { continuationOf, droppedCount, type Verdict, verdictOfIdentity } from "./origin_check.ts";
 
 const PROGRESS = { position: 5, wasRestarted: false } as CopyProgress;
 const QUEUE = { retention: "workqueue", subjects: ["a.*"] };
@@ -37,12 +37,15 @@ Deno.test("a filter stops a copy only where nats-server 2.14 could delete other 
   for (const consumer of [OWN, consumerOn("2.15.3")]) assert.equal(kindOf(consumer, QUEUE), "read");
 });
 
-Deno.test("another identity means a new stream, unless a message was verified or an identity is unknown", () => {
-  assert.deepEqual([verdictOfIdentity("unverified", 1, 2), verdictOfIdentity("verified", 1, 2)], [
-    "new stream",
-    "verified",
-  ]);
-  for (const [found, known] of [[1, 1], [0, 1], [1, 0]] as const) {
-    assert.equal(verdictOfIdentity("unverified", found, known), "unverified");
+Deno.test("another identity means a new stream, unless a message is compared or an identity is unknown", () => {
+  const verdictFor = (consumer: object, identity = 2, surveyed: Verdict = "unverified") =>
+    verdictOfIdentity(surveyed, { ...OWN, identity: 1, ...consumer }, { position: 5, identity });
+  const repeating = { isDurable: true, start: 5, pending: 1 };
+  for (const change of [{ isDurable: false }, { start: 6 }, { pending: 0 }]) {
+    assert.equal(verdictFor({ ...repeating, ...change }), "new stream");
+  }
+  assert.equal(verdictFor({}, 2, "verified"), "verified");
+  for (const verdict of [verdictFor(repeating), verdictFor({}, 1), verdictFor({}, 0), verdictFor({ identity: 0 })]) {
+    assert.equal(verdict, "unverified");
   }
 });
