@@ -11,7 +11,7 @@ import {
 import { type Log, silentLog } from "../ports/log.ts";
 import { hostOf, openServerLog, ProcessFiles } from "../process/mod.ts";
 import { messageOf, StartFailed } from "../protocol/errors.ts";
-import { type Registry, type RunningServer, serve, STORES } from "../compose/mod.ts";
+import { ineffectiveNats, type Registry, type RunningServer, serve, STORES } from "../compose/mod.ts";
 import { builtIns } from "../compose/built_ins.ts";
 import { environment, pemChecks, readText } from "../system/mod.ts";
 import { argumentsOf } from "./flag_arguments.ts";
@@ -148,13 +148,25 @@ function optionsOf(
     throw new StartFailed(withRemedy(refusal.trim(), defaultOptions()));
   }
   const { options, stderr } = parsed;
+  const warnings = [...parsed.warnings, ...stderr.split("\n").filter((line) => line !== "")];
+  // The library logs nothing by default, so a misspelled "authorization" would leave the server open unnoticed.
+  const lost = text === undefined ? [] : lostSettings(options, warnings);
+  if (lost.length > 0) throw new StartFailed(`option "configuration" is refused:\n${lost.join("\n")}`);
   if (!registry.list("store").includes(options.streaming.store)) {
     const there = registry.list("store").join(", ");
     throw new StartFailed(`unsupported store type: ${options.streaming.store}; there are ${there}`);
   }
   const refusal = checkStart(options, stores) ?? checkFiles(options, readText, pemChecks);
   if (refusal !== undefined) throw new StartFailed(withRemedy(reasonOf(refusal), options));
-  return { options, warnings: [...parsed.warnings, ...stderr.split("\n").filter((line) => line !== "")] };
+  return { options, warnings };
+}
+
+/** The settings that a file may have, although they do not work as they are written. */
+function lostSettings({ process: settings, nats }: Options, warnings: readonly string[]): string[] {
+  // A warning about a key begins with its position. A hidden character stays in its value, so that setting works.
+  const ofKeys = warnings.filter((line) => /^.+?:\d+:\d+: (?!"[^"]*" holds )/.test(line));
+  const ineffective = ineffectiveNats(nats).filter((line) => line.includes("has no effect"));
+  return [...settings.securityErrors ?? [], ...ofKeys, ...ineffective];
 }
 
 /** A program may add store types, of which only the name is known. */
