@@ -12,7 +12,7 @@ import {
 import { checkFiles, checkStart, type Options, type RunRequest } from "../config/mod.ts";
 import { StartFailed } from "../protocol/errors.ts";
 import { isCurrentRuntime, needsCurrentRuntime, pemChecks, refusalForHttps, systemFiles } from "../system/mod.ts";
-import { systemWith } from "./host.ts";
+import { pageLoginWarnings, systemWith } from "./host.ts";
 import { settingsForCurrentRuntime } from "./runtime_needs.ts";
 
 /**
@@ -41,7 +41,12 @@ export function configurationWarnings({ options }: RunRequest, system: System = 
   const embedded = streaming.natsServer === ""
     ? [...ineffectiveNats(nats), ...loginWarnings(nats), ...certificateWarnings(nats, system)]
     : [];
-  return [...embedded, ...missingDirectories(options, system), ...excessReplicas(options)]
+  return [
+    ...embedded,
+    ...pageLoginWarnings(options),
+    ...missingDirectories(options, system),
+    ...excessReplicas(options),
+  ]
     .map((warning) => `warning: ${warning}`);
 }
 

@@ -57,6 +57,11 @@ Deno.test("-check warns of what the start needs and may yet get", () => {
   };
   assert.match(warningsOf('log_file: "absent/directory/log"'), /^warning: the directory of log_file/);
   assert.equal(warningsOf('pid_file: "server.pid"'), "");
+  const page = "http: 8222, streaming { page_login: true }\n";
+  for (const logins of ["", "authorization { token: t }"]) {
+    assert.match(warningsOf(page + logins), /nobody can sign in/);
+  }
+  assert.doesNotMatch(warningsOf(`${page}authorization { user: a, password: p }`), /sign in/);
   const cluster = 'streaming { cluster { node_id: a, peers: ["a", "b", "c"] } }\n';
   assert.match(warningsOf(cluster + declaring("A { num_replicas: 5 }")), /stream "A": num_replicas is 5, .* 3 nodes$/);
   assert.equal(warningsOf(cluster + declaring("A { num_replicas: 3 }")), "");

@@ -48,6 +48,7 @@ export function hostOf({ options, log, files, onFatal }: HostRequest): Host {
     openFiles,
     async monitor(pages) {
       files.listening();
+      for (const warning of pageLoginWarnings(options)) log.streaming.warn(warning);
       if (options.nats.httpPort === 0 && options.nats.httpsPort === 0) return undefined;
       // Loaded now, because the pages must also respond when no file can be opened.
       await loadReports();
@@ -75,6 +76,13 @@ export function hostOf({ options, log, files, onFatal }: HostRequest): Host {
     },
     onFatal,
   };
+}
+
+/** An external NATS server and an auth callout may know passwords that the configuration does not. */
+export function pageLoginWarnings({ nats, streaming }: Options): string[] {
+  if (!streaming.pageLogin || streaming.natsServer !== "" || nats.authCallout !== undefined) return [];
+  const isPossible = nats.operators.keys.length > 0 || [nats, ...nats.users].some(({ password }) => password !== "");
+  return isPossible ? [] : ["page_login is set, but nobody can sign in: configure a user with a password"];
 }
 
 /** Returns the system services for a command, without a log. */
