@@ -137,7 +137,7 @@ export class PageLogin {
     const { connection } = session.commands;
     if (asked.id === undefined) {
       const subjects = stringsIn(asked.subjects, "subjects", 2);
-      const id = await this.#watches.begin(connection, subjects);
+      const id = await this.#watches.begin(connection, subjects, asked.mqtt === true);
       this.#record(session, `watches ${JSON.stringify(subjects)}`);
       return json(200, { id });
     }
@@ -166,7 +166,12 @@ export class PageLogin {
     if (!READS.test(message.subject)) this.#record(session, `published to ${subject}`);
     if (!replies) return json(200, { replies: [] });
     if (replies[0]?.noResponders) return failure(503, `no responders: nobody listens on ${subject}`);
-    if (replies.length === 0) return failure(504, `no reply on ${subject}: the request may still have taken effect`);
+    if (replies.length === 0) {
+      const reason = READS.test(message.subject)
+        ? "the user may not read the subject of that message, or there is no leader"
+        : "the request may still have taken effect";
+      return failure(504, `no reply on ${subject}: ${reason}`);
+    }
     return json(200, { replies: replies.map(receivedJson) });
   }
 

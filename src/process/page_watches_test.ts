@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import type { UserConnection } from "../compose/mod.ts";
+import { covers } from "../protocol/subjects/subjects.ts";
+import { UserRefused } from "../protocol/user_messages.ts";
 import { PageWatches } from "./page_watches.ts";
 
 type Receiver = Parameters<UserConnection["subscribe"]>[1];
@@ -47,4 +49,27 @@ Deno.test("watches are limited per session and per server, and an ended session'
   await assert.rejects(watches.begin(connection(), ["a"]), /stop one/);
   owners[0]!.isOpen = false;
   await watches.begin(connection(), ["a"]);
+});
+
+Deno.test("a watch of MQTT topics gets what an MQTT subscriber does, as far as its user may subscribe", async () => {
+  const published = ["shop.a", "$MQTT.publish.shop.b", "$MQTT.publish.$x", "_INBOX.c", "$JS.API.INFO", "shop.d+e"];
+  const seen = async (pattern: string, denied = "") => {
+    const receivers = new Map<string, Receiver>();
+    const subscribe = async (subject: string, receive: Receiver) => {
+      if (subject === denied) throw new UserRefused("denied", subject);
+      receivers.set(subject, receive);
+      return () => {};
+    };
+    const [watches, owner] = [new PageWatches(new VirtualClock()), { isOpen: true, subscribe }];
+    const id = await watches.begin(owner, [pattern], true);
+    for (const subject of published) {
+      for (const [filter, receive] of receivers) {
+        if (covers(filter, subject)) receive(() => ({ subject, headers: [], data: new Uint8Array(0) }));
+      }
+    }
+    return watches.take(owner, id).messages.map((message) => (message as { channel: string }).channel);
+  };
+  for (const pattern of [">", "*.>", "shop.>"]) assert.deepEqual(await seen(pattern), ["shop.a", "shop.b"]);
+  assert.deepEqual(await seen("shop.>", "$MQTT.publish.shop.>"), ["shop.a"]);
+  await assert.rejects(seen("shop.>", "shop.>"), UserRefused);
 });
