@@ -95,7 +95,8 @@ export class JetStreamHost {
       return this.#report("declarations", "warning", [warning]);
     }
     const retrying = (streams: readonly string[]) => void (this.#lifecycle.declaring = streams);
-    retrying((options.declaredStreams ?? []).map(({ name }) => name));
+    this.#lifecycle.declared = options.declaredStreams ?? [];
+    retrying(this.#lifecycle.declared.map(({ name }) => name));
     await server.jetstream.ready;
     const report = (problems: readonly string[]) => this.#report("declarations", "error", problems);
     const declarations = await (this.#declarations ??= import("./declarations.ts")

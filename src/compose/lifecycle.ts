@@ -1,4 +1,5 @@
 /** Tracks the progress of start-up and shutdown for the monitoring pages. */
+import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { Options } from "../config/mod.ts";
 import type { Store } from "../ports/store.ts";
 import type { Nanos } from "../protocol/units.ts";
@@ -19,6 +20,8 @@ export class Lifecycle {
   importing: string | undefined;
   /** The declared streams that this server is still trying to create or update. */
   declaring: readonly string[] = [];
+  /** The declarations of the latest start or reload. */
+  declared: readonly DeclaredStream[] = [];
   /** Whether a route leads to another server with the cluster ID of this standalone one. */
   isDuplicated: () => boolean = () => false;
   hasFailed = false;

@@ -247,6 +247,7 @@ export class Monitoring {
       places: server?.health.places ?? [],
       startupProblems: this.startupProblems.all,
       declaring: this.#lifecycle.declaring,
+      declared: this.#lifecycle.declared,
       isDuplicated: this.#lifecycle.isDuplicated(),
       jetstream: server?.jetstream?.inspector,
       mqtt: server?.mqtt,

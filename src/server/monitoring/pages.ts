@@ -1,4 +1,5 @@
 /** The `/streaming` pages: pure functions of the server's current state. */
+import type { DeclaredStream } from "../../protocol/declared_streams.ts";
 import type { DiskSpace } from "../../ports/files.ts";
 import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
 import type { LeafLinks } from "../../ports/leaf_links.ts";
@@ -46,6 +47,8 @@ export interface Monitored {
   readonly unresponsive?: readonly string[];
   /** The declared streams that this server is still trying to create or update. */
   readonly declaring?: readonly string[];
+  /** What this node's configuration declares in the streaming account. */
+  readonly declared?: readonly DeclaredStream[];
   /** Set on a standalone server if a route leads to another server with its cluster ID. */
   readonly isDuplicated?: boolean;
   /** Only the leader has the full state of subscriptions. */

@@ -84,13 +84,30 @@ export function streamDetails(server: Monitored, name: string, rateOf: RateOf): 
   const channel = server.streaming.streams.get(name);
   if (channel === undefined || server.jetstream === undefined) return undefined;
   const { description, discard, max_msg_size, duplicate_window, sealed } = configOf(channel);
+  const declared = channel.stream.account ? undefined : server.declared?.find((each) => each.name === name);
+  const copies = copiesOf(server, channel);
   return {
     ...rowOf(server, channel, rateOf, DETAILED_MAX),
     ...{ description, discard, max_msg_size, duplicate_window, sealed },
+    created: millisOf(channel.stream.created),
+    declared: declared && { consumers: declared.consumers.map((each) => each.name) },
+    copies: copies.slice(0, LISTED_MAX),
+    more_copies: Math.max(0, copies.length - LISTED_MAX),
     channel: channel.name,
     indexed: isIndexed(channel),
     stan_subscriptions: channel.subscriptions.size - channel.consumers.size,
   };
+}
+
+/** The streams of the same account that mirror or source this one. */
+function copiesOf({ streaming }: Monitored, { stream: origin }: StreamChannel): string[] {
+  const copies: string[] = [];
+  for (const { stream: { account, config } } of streaming.streams.values()) {
+    const sources = config.mirror === undefined ? config.sources : [config.mirror];
+    const isCopy = sources?.some(({ name, external }) => name === origin.config.name && !external?.api);
+    if (isCopy && account === origin.account) copies.push(config.name);
+  }
+  return copies;
 }
 
 function rowOf(server: Monitored, channel: StreamChannel, rateOf: RateOf, listed: number): object {

@@ -43,6 +43,7 @@ scenario("monitoring agrees with the API on sizes, and reports mirror lag and mi
     const { state, mirror } = (await get("/jsz?streams=1")).account_details[0].stream_detail.at(-1);
     return state.messages === 20 && mirror.name === "indexed" && mirror.lag === 0 || undefined;
   }, "the mirror");
+  assert.deepEqual((await get("/streaming/statusz?list=live&stream=indexed")).stream.copies, ["mirror"]);
 
   const bucket = await new Kvm(nats).create("secrets");
   await bucket.put("hidden", "1");
