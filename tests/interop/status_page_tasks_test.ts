@@ -71,7 +71,7 @@ function audited(page: BrowserPage): Driver {
   return { ...driver, check };
 }
 
-async function streams({ press, fill, shows, lacks, confirm, check }: Driver, nats: NatsConnection) {
+async function streams({ go, press, fill, shows, lacks, confirm, check }: Driver, nats: NatsConnection) {
   const manager = await jetstreamManager(nats);
   await press("New stream");
   await fill({ Name: "ORDERS", Subjects: "orders.>", "Max age": "7d", Description: MARKUP });
@@ -84,6 +84,12 @@ async function streams({ press, fill, shows, lacks, confirm, check }: Driver, na
     const order = `{"order":${i},"id":12345678901234567890,"note":"${i === 3 ? MARKUP : "one book"}"}`;
     await jetstream(nats).publish(i % 2 === 0 ? "orders.eu" : "orders.us", order, { msgID: `order-${i}` });
   }
+  await press("Edit");
+  await shows("Saving removes no messages.");
+  await manager.streams.update("ORDERS", { max_msgs: 1_000 });
+  await press("Save");
+  await shows("has changed meanwhile (max_msgs)");
+  await press("Cancel");
   await press("Edit");
   await fill({ "Max messages": "500" });
   await shows("Saving removes all but the newest 500 messages.");
@@ -111,6 +117,11 @@ async function streams({ press, fill, shows, lacks, confirm, check }: Driver, na
   await fill({ Before: "2001-01-01T00:00" });
   await press("Search");
   await lacks("25 messages");
+  await go("consumers?stream=ORDERS&before=garbage");
+  await shows('"garbage" is not valid');
+  await press("Purge …");
+  await shows('invalid "before"');
+  await press("Close");
   await fill({ Before: "", Subject: "orders.us" });
   await press("Purge …");
   await shows("every message on orders.us", "nats stream purge ORDERS --subject=orders.us --seq=31");
@@ -125,7 +136,7 @@ async function consumers({ go, press, fill, shows, confirm, check }: Driver, nat
   await press("New consumer");
   await fill({ Name: "billing", Filter: "orders.*", "Ack wait": "1h" });
   await confirm("Create");
-  await shows("No delivered message waits");
+  await shows("no message that waits for an ack", "unknown here");
   const consumer = await jetstream(nats).consumers.get("ORDERS", "billing");
   await consumer.next();
   await press("Edit");
@@ -202,7 +213,7 @@ async function live({ press, fill, shows, check }: Driver, nats: NatsConnection,
   await press("Watch");
   await shows("Watching help.>");
   await press("Publish");
-  await shows("Published to", "1 received");
+  await shows("Sent to help.price", "unconfirmed", "1 received");
   await press("Request");
   await press("2");
   await shows(`"in": "EUR"`, "reply to _INBOX.");
@@ -222,7 +233,9 @@ async function live({ press, fill, shows, check }: Driver, nats: NatsConnection,
     await press("Publish");
     assert.equal(await eventually(() => command, "the command"), "open");
     await device.publishAsync("door/v1.2/state", "ajar");
-    await shows("door/v1.2/state", "ajar");
+    await shows("door/v1.2/state", "ajar", "door/v1.2/set", "2 received");
+    await press("Retained");
+    await shows("Unknown here");
   } finally {
     await device.endAsync(true);
   }
@@ -305,7 +318,7 @@ async function deletions({ go, press, shows, confirm }: Driver, nats: NatsConnec
   await confirm("Delete");
   await shows("This stream has no consumers.");
   await press("Delete");
-  await shows("its 16 messages", "nats stream rm ORDERS");
+  await shows("now has 16 messages", "nats stream rm ORDERS");
   await confirm("Delete");
   await go("consumers?stream=KV_config");
   await press("Delete key shop.motto");

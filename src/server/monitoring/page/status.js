@@ -8,6 +8,7 @@ import {
   consumerFacts,
   defaultSort,
   displayName,
+  knownHere,
   rowKey,
   stateName,
   streamFacts,
@@ -154,8 +155,12 @@ function showDetails(name = "", facts = {}) {
   });
 }
 
-function emptyText({ stream, tabs }, list, query) {
+function emptyText({ stream, tabs, leader }, list, query) {
   if (list === "live") return "";
+  if (["sessions", "retained"].includes(list) && leader !== "here") {
+    return "Unknown here: only the leader has the MQTT sessions and retained messages.";
+  }
+  if (leader === "elsewhere" && query.get("state")) return "Unknown here: only the leader knows all states.";
   const noun = { objects: "object stores", leaves: "leaf nodes", retained: "retained messages" }[list] ?? list;
   if (list === "consumers" && query.has("stream")) {
     if (stream === undefined) return `Stream ${query.get("stream")} does not exist.`;
@@ -193,7 +198,7 @@ function showHint({ leader, nodes = [] }) {
   if (hint.hidden || hint.seen === seen) return;
   hint.seen = seen;
   hint.replaceChildren(
-    "This node is a follower. Delivery state and mirror lag are current only on the leader, ",
+    "This node is a follower. Delivery state, mirror lag and MQTT sessions are current only on the leader, ",
     nodeLink(found.id, found.url),
     ".",
   );
@@ -303,7 +308,7 @@ async function poll() {
     if (status.list === "connections") Object.assign(status, await clusterConnections(status, shown.query, ROWS));
     if (number !== polls) return;
     respondedAt = Date.now();
-    render(status, shown.query);
+    render(knownHere(status), shown.query);
   } catch (error) {
     if (number !== polls) return;
     document.body.classList.add("stale");

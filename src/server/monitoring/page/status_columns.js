@@ -14,6 +14,32 @@ const STATE_NAMES = new Map([["unasked", "no requests"], ["full", "in-flight lim
 export const stateName = (state, isConsumer) =>
   isConsumer && state === "full" ? "max ack pending" : STATE_NAMES.get(state) ?? words(state);
 
+/** A follower cannot tell these states from a missing client or a failing delivery. */
+const GUESSED = ["delivering", "waiting_for_acks"];
+
+/** Returns the status without what only the leader knows. A follower has zeros and defaults in its place. */
+export function knownHere(status) {
+  if (status.leader !== "elsewhere") return status;
+  const known = (row) => ({
+    ...row,
+    ...GUESSED.includes(row.state) && { state: "unknown_here", reason: "see the leader" },
+    ...Array.isArray(row.sources) && { sources: row.sources.map(({ name }) => ({ name })) },
+    ...status.list === "clients" && { missed: undefined },
+    ...status.list === "leaves" && { lag: undefined },
+    redelivered: undefined,
+    waiting: undefined,
+  });
+  const states = Object.entries(status.states ?? {}).filter(([state]) => !GUESSED.includes(state));
+  return {
+    ...status,
+    rows: status.rows.map(known),
+    stream: status.stream && known(status.stream),
+    states: Object.fromEntries(states),
+  };
+}
+
+const countIfKnown = (value) => value === undefined ? "unknown" : count(value);
+
 const findingText = ({ cause, remedy }) => `${cause} ${remedy}`;
 
 function stateCell({ state, reason, stalled, missed, findings, consumer, paused_until: pausedUntil }) {
@@ -42,9 +68,7 @@ export const displayName = ({ name, kind }) => kind === "streams" ? name : name.
 
 function sourcesText({ mirror, sources, more_sources: more }) {
   if (sources.length === 0) return "";
-  const texts = sources.map(({ name, lag, error }) =>
-    `${name} (${error ?? `lag ${lag === undefined ? "unknown" : count(lag)}`})`
-  );
+  const texts = sources.map(({ name, lag, error }) => `${name} (${error ?? `lag ${countIfKnown(lag)}`})`);
   return `${mirror ? "mirror of" : "sources"} ${listed(texts, more)}`;
 }
 
@@ -84,7 +108,7 @@ const TTL = ["TTL", "", (row) => row.max_age > 0 ? duration(row.max_age) : ""];
 const MAX_SIZE = ["Max size", "", (row) => row.max_bytes > 0 ? size(row.max_bytes) : ""];
 const STATE = ["State", "state", stateCell, "wide"];
 const LAG = ["Lag", "lag", (row, now) => noted(count(row.lag), age(row.since, now))];
-const REDELIVERED = ["Redelivered", "redelivered", (row) => count(row.redelivered)];
+const REDELIVERED = ["Redelivered", "redelivered", (row) => countIfKnown(row.redelivered)];
 
 /** Each column: title, sort key, cell, and CSS class (by default "number"). The first column with a sort key is the default. */
 export const COLUMNS = {
@@ -214,7 +238,7 @@ export const COLUMNS = {
     ["Address", "", (row) => row.address ?? "", "text"],
     ["Subscriptions", "subscriptions", (row) => count(row.subscriptions)],
     ["Ack pending", "pending", (row) => count(row.pending)],
-    ["Missed heartbeats", "missed", (row) => count(row.missed)],
+    ["Missed heartbeats", "missed", (row) => countIfKnown(row.missed)],
   ],
   live: [],
 };

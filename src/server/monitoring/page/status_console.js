@@ -90,8 +90,8 @@ function hintOf({ login, list, stream, about, account }, isOwn) {
   if (session.user) {
     return !stream || isOwn ? "" : `Only users of account ${stream.account ?? account} can change this.`;
   }
+  if (!login) return "This page is read-only. To sign in, configure users with passwords and add -page_login.";
   if (!stream && !about && !["sessions", "retained", "live"].includes(list)) return "";
-  if (!login) return "To read and change messages here, configure users and start the server with -page_login.";
   return list === "live" ? "Sign in to publish and watch messages." : "Sign in to browse and change the contents.";
 }
 

@@ -1,46 +1,33 @@
 /** The dialogs that create and edit streams, buckets and consumers with the JetStream API. */
 
 import { displayName } from "./status_columns.js";
-import { ask, field } from "./status_dialog.js";
-import { api } from "./status_session.js";
-import { BYTES, COUNT, DURATION, LIST, nats, natsApi, TEXT } from "./status_syntax.js";
+import { ask, field, inform } from "./status_dialog.js";
+import { brokerNote, declaredNote, sentences } from "./status_effects.js";
+import { api, checkUnchanged } from "./status_session.js";
+import {
+  BUCKET,
+  changedKeys,
+  checkAckWait,
+  CONSUMER,
+  consumerRemovals,
+  editFlags,
+  flagsOf,
+  keptKeys,
+  removals,
+  STREAM,
+  STREAM_EDIT,
+  windowNote,
+  withFittingWindow,
+} from "./status_settings.js";
+import { nats, natsApi } from "./status_syntax.js";
 import { box, make } from "./status_text.js";
-
-const unlimited = { placeholder: "unlimited" };
-const DESCRIPTION = ["Description", "description", "description", TEXT];
-
-/** Each setting: label, field of the API, flag of `nats`, type, and properties. A choice is fixed at creation. */
-const STREAM = [
-  ["Subjects", "subjects", "subjects", LIST, { placeholder: "orders.> refunds.*" }],
-  ["Retention", "retention", "retention", TEXT, { options: ["limits", "workqueue", "interest"] }],
-  ["Max age", "max_age", "max-age", DURATION, { placeholder: "unlimited, or such as 7d" }],
-  ["Max messages", "max_msgs", "max-msgs", COUNT, unlimited],
-  ["Max size", "max_bytes", "max-bytes", BYTES, { placeholder: "unlimited, or such as 1GB" }],
-  ["Max messages per subject", "max_msgs_per_subject", "max-msgs-per-subject", COUNT, unlimited],
-  DESCRIPTION,
-];
-const BUCKET = [
-  ["History", "max_msgs_per_subject", "history", COUNT, { type: "number", min: 1, max: 64, required: true }],
-  ["TTL", "max_age", "ttl", DURATION, { placeholder: "unlimited, or such as 24h" }],
-  ["Max size", "max_bytes", "max-bucket-size", BYTES, unlimited],
-  ["Max value size", "max_msg_size", "max-value-size", BYTES, unlimited],
-  DESCRIPTION,
-];
-const CONSUMER = [
-  ["Filter subjects", "filter_subjects", "filter", LIST, { placeholder: "all subjects" }],
-  ["Deliver", "deliver_policy", "deliver", TEXT, { options: ["all", "new", "last"] }],
-  ["Ack policy", "ack_policy", "ack", TEXT, { options: ["explicit", "all", "none"] }],
-  ["Ack wait", "ack_wait", "wait", DURATION, { placeholder: "30s" }],
-  ["Max deliveries", "max_deliver", "max-deliver", COUNT, unlimited],
-  ["Max ack pending", "max_ack_pending", "max-pending", COUNT, { placeholder: "1000" }],
-  DESCRIPTION,
-];
 
 /**
  * The JSON holds the configuration, and each field edits one of its members, so that all others stay as they are.
- * `request(name, config)` returns the API's verb and body, and `words(name)` the command without the settings' flags.
+ * `request(name, config)` returns the API's verb and body, and `command(name, config)` an equal line with a verb of
+ * `nats`, if there is one. `save` sends the request.
  */
-function edit({ title, settings, before, namePattern, request, words, effect, done }) {
+function edit({ title, settings, before, namePattern, request, command, effect, save = api, done }) {
   const isNew = namePattern !== undefined;
   const jsonField = field("Configuration", "json", { rows: 12, value: JSON.stringify(before, null, 2) });
   const json = jsonField.lastChild;
@@ -63,18 +50,39 @@ function edit({ title, settings, before, namePattern, request, words, effect, do
   ask({
     title,
     fields: [...isNew ? [field("Name", "name", { required: true, ...namePattern })] : [], ...fields, all],
-    effect: () => effect?.(before, JSON.parse(json.value)) ?? "",
+    effect: () => effect?.(JSON.parse(json.value)) ?? "",
     command({ name }) {
       const config = JSON.parse(json.value);
-      const flags = flagsOf(shown, before, config);
-      return name === "" ? "" : flags ? nats(...words(name), ...flags) : natsApi(...request(name, config));
+      if (isNew ? name === "" : changedKeys(before, config).length === 0) return "";
+      const sent = request(name, config);
+      return command(name, config) || natsApi(...sent);
     },
     label: isNew ? "Create" : "Save",
     async act({ name }) {
-      await api(...request(name, JSON.parse(json.value)));
+      const config = JSON.parse(json.value);
+      const reply = await save(...request(name, config));
+      const kept = isNew ? [] : keptKeys(before, config, reply.config);
+      if (kept.length > 0) {
+        inform(title, make("p", `The server has not changed ${kept.join(", ")}.`, { role: "alert" }));
+      }
       done?.(name);
     },
   });
+}
+
+/**
+ * Reads a configuration with the API's `verb`. An update replaces all of it, so `save` reads it again, and refuses to
+ * undo what somebody else has changed.
+ */
+async function opened(noun, verb) {
+  const { config, created } = await api(verb);
+  const save = async (...request) => {
+    const present = await api(verb);
+    const changed = changedKeys({ ...config, created }, { ...present.config, created: present.created });
+    if (changed.length === 0) return await api(...request);
+    throw new Error(`The ${noun} has changed meanwhile (${changed.join(", ")}): cancel, and edit it again.`);
+  };
+  return { config, save };
 }
 
 function validate(input, apply) {
@@ -86,75 +94,61 @@ function validate(input, apply) {
   }
 }
 
-/** Returns `undefined` if flags cannot express the change. */
-function flagsOf(settings, before, after) {
-  const set = settings.filter(([, key, , type, { options } = {}]) =>
-    options?.includes(after[key]) ?? type.format(after[key]) !== ""
-  );
-  const changed = Object.keys({ ...before, ...after }).filter((key) =>
-    JSON.stringify(before[key]) !== JSON.stringify(after[key])
-  );
-  if (!changed.every((key) => set.some((setting) => setting[1] === key))) return undefined;
-  return set.flatMap(([, key, flag, type]) =>
-    [after[key]].flat().map((value) =>
-      `--${flag}=${key === "retention" && value === "workqueue" ? "work" : type.format(value)}`
-    )
-  );
-}
-
-/** Says what a new configuration removes from a stream. */
-function removals(before, after) {
-  const removed = [
-    ["max_age", `messages older than ${DURATION.format(after.max_age)}`],
-    ["max_msgs", `all but the newest ${after.max_msgs} messages`],
-    ["max_bytes", `all but the newest ${BYTES.format(after.max_bytes)}`],
-    ["max_msgs_per_subject", `all but the newest ${after.max_msgs_per_subject} of each subject or key`],
-  ].filter(([key]) => after[key] > 0 && !(before[key] > 0 && before[key] <= after[key])).map(([, text]) => text);
-  if (after.retention === "interest" && before.retention !== "interest") {
-    removed.push("messages that no consumer needs");
-  }
-  return removed.length === 0 ? "Saving removes no messages." : `Saving removes ${removed.join(", and ")}.`;
+/** The line that creates something. `defaults` are what `nats` sends without the flags of `settings`. */
+function creation(verb, operands, fixed, settings, defaults, config) {
+  // A choice is always named, so that the line does not depend on a default of `nats`.
+  const choices = settings.filter((setting) => setting[4]?.options).map(([, key]) => key);
+  const flags = flagsOf(settings, [...choices, ...changedKeys(defaults, config)], config);
+  return flags && nats(verb, operands, [...fixed, ...flags]);
 }
 
 const NAME = { pattern: String.raw`[^\s.*>\/\\]+`, title: "No spaces, dots, slashes or wildcards" };
 
 /** `done` gets the stream's name. */
 export function createStream(done) {
+  const before = { retention: "limits", storage: "file", allow_direct: true };
   edit({
-    ...{ title: "New stream", settings: STREAM, namePattern: NAME, done },
-    before: { retention: "limits", storage: "file", allow_direct: true },
+    ...{ title: "New stream", settings: STREAM, namePattern: NAME, before, effect: windowNote, done },
     request: (name, config) => [`STREAM.CREATE.${name}`, { ...config, name }],
-    words: (name) => ["stream", "add", name, "--defaults"],
+    // Without subjects, `nats` prompts for them.
+    command: (name, config) =>
+      config.subjects && creation("stream add", [name], ["--defaults"], STREAM, before, config),
   });
 }
 
 export function createBucket(done) {
+  const before = {
+    max_msgs_per_subject: 1,
+    discard: "new",
+    allow_rollup_hdrs: true,
+    deny_delete: true,
+    allow_direct: true,
+  };
   edit({
-    ...{ title: "New bucket", settings: BUCKET, done: (name) => done(`KV_${name}`) },
+    ...{ title: "New bucket", settings: BUCKET, before, done: (name) => done(`KV_${name}`) },
     namePattern: { pattern: String.raw`[\w\-]+`, title: "Letters, digits, - and _" },
-    before: { max_msgs_per_subject: 1, discard: "new", allow_rollup_hdrs: true, deny_delete: true, allow_direct: true },
     request: (
       name,
       config,
     ) => [`STREAM.CREATE.KV_${name}`, { ...config, name: `KV_${name}`, subjects: [`$KV.${name}.>`] }],
-    words: (name) => ["kv", "add", name],
+    command: (name, config) => creation("kv add", [name], [], BUCKET, before, config),
   });
 }
 
 export async function editStream(stream) {
   const isBucket = stream.kind === "buckets";
-  const name = isBucket ? displayName(stream) : stream.name;
+  const noun = isBucket ? "bucket" : "stream";
+  const { config: before, save } = await opened(noun, `STREAM.INFO.${stream.name}`);
   edit({
-    title: `Edit ${isBucket ? "bucket" : "stream"} ${name}`,
-    settings: isBucket ? BUCKET : STREAM,
-    before: (await api(`STREAM.INFO.${stream.name}`)).config,
-    request(_, config) {
-      // The server refuses a duplicate window that is longer than the maximum age.
-      const isLonger = config.max_age > 0 && config.duplicate_window > config.max_age;
-      return [`STREAM.UPDATE.${stream.name}`, isLonger ? { ...config, duplicate_window: config.max_age } : config];
+    title: `Edit ${noun} ${isBucket ? displayName(stream) : stream.name}`,
+    ...{ settings: isBucket ? BUCKET : STREAM, before, save },
+    request: (_, config) => [`STREAM.UPDATE.${stream.name}`, withFittingWindow(config)],
+    command(_, config) {
+      const flags = editFlags(STREAM_EDIT, before, withFittingWindow(config));
+      return flags && nats("stream edit", [stream.name], flags);
     },
-    words: () => [isBucket ? "kv" : "stream", "edit", name],
-    effect: removals,
+    effect: (config) =>
+      sentences(removals(before, config), windowNote(config), brokerNote(stream), declaredNote(stream)),
   });
 }
 
@@ -168,22 +162,36 @@ function consumerRequest(stream, name, config, action) {
 }
 
 export function createConsumer(stream, done) {
+  const before = { deliver_policy: "all", ack_policy: "explicit" };
   edit({
-    ...{ title: `New consumer of ${stream}`, settings: CONSUMER, namePattern: NAME, done },
-    before: { deliver_policy: "all", ack_policy: "explicit" },
-    request: (name, config) => consumerRequest(stream, name, { ...config, durable_name: name }, "create"),
-    words: (name) => ["consumer", "add", stream, name, "--pull", "--defaults"],
+    ...{ title: `New consumer of ${stream}`, settings: CONSUMER, namePattern: NAME, before, done },
+    request(name, config) {
+      checkAckWait(before, config);
+      return consumerRequest(stream, name, { ...config, durable_name: name }, "create");
+    },
+    command: (name, config) =>
+      creation("consumer add", [stream, name], ["--pull", "--defaults"], CONSUMER, before, config),
   });
 }
 
-export async function editConsumer({ name: stream, retention }, name) {
-  const { filter_subject: filter, ...config } = (await api(`CONSUMER.INFO.${stream}.${name}`)).config;
+export async function editConsumer(stream, name) {
+  const { config: { filter_subject: filter, ...rest }, save } = await opened(
+    "consumer",
+    `CONSUMER.INFO.${stream.name}.${name}`,
+  );
+  const before = filter ? { ...rest, filter_subjects: [filter] } : rest;
   edit({
-    ...{ title: `Edit consumer ${name}`, settings: CONSUMER },
-    before: filter ? { ...config, filter_subjects: [filter] } : config,
-    request: (_, changed) => consumerRequest(stream, name, changed, "update"),
-    words: () => ["consumer", "edit", stream, name],
-    effect: () =>
-      retention === "interest" ? "A narrower filter removes the messages that no other consumer needs." : "",
+    ...{ title: `Edit consumer ${name}`, settings: CONSUMER, before },
+    request(_, config) {
+      checkAckWait(before, config);
+      return consumerRequest(stream.name, name, config, "update");
+    },
+    command(_, config) {
+      // `nats` edits only durable consumers.
+      const flags = before.durable_name && editFlags(CONSUMER, before, config);
+      return flags && nats("consumer edit", [stream.name, name], flags);
+    },
+    effect: (config) => sentences(consumerRemovals(stream.retention, before, config), declaredNote(stream, name)),
+    save: (...request) => checkUnchanged(stream).then(() => save(...request)),
   });
 }

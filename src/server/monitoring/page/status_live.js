@@ -4,7 +4,7 @@ import { addressWith, view } from "./status_address.js";
 import { commandBox, field, preview, valuesOf } from "./status_dialog.js";
 import { messageBody, messageRow } from "./status_payload.js";
 import { publish, request, send } from "./status_session.js";
-import { nats, operands, subjectsOfTopic, topicOfSubject } from "./status_syntax.js";
+import { natsMessage, subjectsOfTopic, topicOfSubject } from "./status_syntax.js";
 import { box, button, byId, counted, hasChanged, make, whole } from "./status_text.js";
 
 const INTERVAL = 400;
@@ -41,7 +41,7 @@ function messageOf({ to, headers: lines, data, qos = QOS[0] }, isMqtt) {
   return { subject: `$MQTT.publish.${subject}`, headers, data, isQueued: true };
 }
 
-async function outcomeOf({ isQueued, ...message }, isRequest) {
+async function outcomeOf({ isQueued, ...message }, isRequest, isMqtt) {
   if (isQueued) {
     const { queued, missed } = await request(message.subject, message.data, message.headers);
     return [make("p", `Published to ${counted(queued, "queue")}; ${missed} were full.`)];
@@ -49,7 +49,11 @@ async function outcomeOf({ isQueued, ...message }, isRequest) {
   const begun = performance.now();
   const [reply] = await publish({ ...message, replies: isRequest ? 1 : 0 });
   if (!isRequest) {
-    return [make("p", `Published to ${message.subject} at ${new Date().toISOString().slice(11, 19)} UTC.`)];
+    const sent = `Sent to ${isMqtt ? topicOfSubject(message.subject) : message.subject}`;
+    const caveat = isMqtt
+      ? "QoS 0 is unconfirmed."
+      : "A publish is unconfirmed: Request shows a stream's ack or refusal.";
+    return [make("p", `${sent} at ${new Date().toISOString().slice(11, 19)} UTC. ${caveat}`)];
   }
   return [make("p", `Reply after ${Math.round(performance.now() - begun)} ms`), messageBody({ ...reply, channel: "" })];
 }
@@ -72,9 +76,8 @@ function publisher(query, isMqtt) {
   );
   const showCommand = (isRequest) => {
     line.show(preview((values) => {
-      const { subject, headers, data, isQueued } = messageOf(values, isMqtt);
-      const flags = [...headers.flatMap((each) => ["-H", each]), ...data.includes("{{") ? ["--no-templates"] : []];
-      return values.to && nats(isRequest || isQueued ? "request" : "pub", ...flags, ...operands(subject, data));
+      const message = messageOf(values, isMqtt);
+      return values.to && natsMessage(isRequest || message.isQueued ? "request" : "pub", message);
     }, form));
   };
   form.oninput = () => showCommand(false);
@@ -86,7 +89,7 @@ function publisher(query, isMqtt) {
     result.ariaBusy = "true";
     result.replaceChildren(make("p", "Sending …"));
     try {
-      result.replaceChildren(...await outcomeOf(messageOf(valuesOf(form), isMqtt), isRequest));
+      result.replaceChildren(...await outcomeOf(messageOf(valuesOf(form), isMqtt), isRequest, isMqtt));
     } catch (error) {
       result.replaceChildren(make("p", error.message, { role: "alert" }));
     }
@@ -119,7 +122,7 @@ function watcher(query, isMqtt) {
       state.dataset.level = dropped === 0 ? "" : "warning";
     };
     try {
-      for await (const batch of batches(isMqtt ? subjectsOfTopic(input.value) : [input.value.trim()])) {
+      for await (const batch of batches(isMqtt ? subjectsOfTopic(input.value) : [input.value.trim()], isMqtt)) {
         for (const message of batch.messages) {
           const channel = isMqtt ? topicOfSubject(message.channel) : message.channel;
           rows.prepend(messageRow({ ...message, channel, sequence: ++received + dropped }));
@@ -134,11 +137,18 @@ function watcher(query, isMqtt) {
     say("Stopped");
     [input.readOnly, toggle.textContent] = [false, "Watch"];
   };
-  return box("div", "", make("h2", "Watch"), form, problem, state, rows);
+  const retained = box(
+    "p",
+    "",
+    "Earlier retained messages are not shown here, but under ",
+    make("a", "Retained", { href: "#retained" }),
+    ".",
+  );
+  return box("div", "", make("h2", "Watch"), form, problem, isMqtt ? retained : "", state, rows);
 }
 
 /** Polls a subscription until `stopWatching` is called. */
-async function* batches(subjects) {
+async function* batches(subjects, mqtt) {
   let id;
   let isStopped = false;
   const stop = stopWatching = () => {
@@ -148,7 +158,7 @@ async function* batches(subjects) {
     id = undefined;
   };
   try {
-    ({ id } = await send("watch", { subjects }));
+    ({ id } = await send("watch", { subjects, mqtt }));
     while (!isStopped) {
       yield await send("watch", { id });
       await new Promise((resolve) => setTimeout(resolve, INTERVAL));

@@ -14,6 +14,7 @@ import { action, field, valuesOf } from "./status_dialog.js";
 import { messageRow, previewOf, timeOf } from "./status_payload.js";
 import { readPage } from "./status_reader.js";
 import { command, session } from "./status_session.js";
+import { boundsOf } from "./status_syntax.js";
 import { box, button, byId, count, counted, hasChanged, make, size, textOf, whole } from "./status_text.js";
 
 /** The views of each kind of indexed stream; the first is the default. */
@@ -83,6 +84,17 @@ function toolbar() {
     const { filter = "", text = "", before = "", to = "" } = valuesOf(form);
     return { filter: filter.trim(), text, before, to, after: "" };
   };
+  // A field shows nothing for a value of the address that it cannot read.
+  const unread = new Set(["filter", "text", "before", "to"].filter((name) => state[name] && !valuesOf(form)[name]));
+  form.oninput = ({ target }) => unread.delete(target.name);
+  const checked = () => {
+    const [name] = unread;
+    if (name !== undefined) throw new Error(`The address has an invalid "${name}". Press Search to remove it.`);
+    // An incomplete date or number has the value of an empty field.
+    const invalid = form.querySelector("input:invalid");
+    if (invalid !== null) throw new Error(`${invalid.labels[0].textContent}: ${invalid.validationMessage}`);
+    return typed();
+  };
   form.onsubmit = (event) => {
     event.preventDefault();
     if (Object.entries(typed()).every(([name, value]) => state[name] === value)) void load();
@@ -90,7 +102,7 @@ function toolbar() {
   };
   // A purge would corrupt objects, and a bucket's watchers would not learn of it.
   if (state.view === "messages" && ["streams", "channels"].includes(target.kind)) {
-    form.append(action("Purge …", () => purge(target, typed()), "danger"));
+    form.append(action("Purge …", () => purge(target, checked()), "danger"));
   }
   return form;
 }
@@ -104,9 +116,9 @@ async function purge(stream, search) {
     throw new Error("Only a user of the stream's account can purge by subject.");
   }
   const last = search.before === ""
-    ? Math.min(stream.last, search.to || Infinity)
+    ? Math.min(stream.last, boundsOf(search).to ?? Infinity)
     : (await read({ ...search, view: "messages" })).to;
-  if (!(last >= 1)) throw new Error("There are no such messages.");
+  if (!(last >= stream.first)) throw new Error("There are no such messages.");
   if (stream.isOwn) purgeStream(stream, search.filter, last);
   else purgeChannel(stream, last);
 }
@@ -114,13 +126,8 @@ async function purge(stream, search) {
 /** `after` is where a later page begins: a subject, or a sequence among messages. */
 async function read({ view, filter, text, before, to, after }) {
   const stream = target;
-  const request = {
-    view,
-    filter: filter || undefined,
-    text: text || undefined,
-    time: before ? new Date(`${before}Z`).toISOString() : undefined,
-  };
-  if (view === "messages") request.to = Number(after || to) || undefined;
+  const request = { view, filter: filter || undefined, text: text || undefined };
+  if (view === "messages") Object.assign(request, boundsOf({ before, to: after || to }));
   else request.after = after || undefined;
   // Admin commands do not reach the server from other accounts, except from the system account.
   if (stream.isOwn && (stream.account !== undefined || deniedUser === session.user)) {

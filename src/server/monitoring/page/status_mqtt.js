@@ -24,7 +24,8 @@ export function inspectSession(account, client) {
     const { session, subscriptions } = await command("session.info", { account, client });
     const remove = () =>
       ask({
-        title: `Remove the session of ${client} with ${count(session.queued)} queued messages?`,
+        title: `Remove the session of ${client}?`,
+        effect: `This removes its subscriptions and all its queued messages (now ${count(session.queued)}).`,
         ...{ label: "Remove", isDestructive: true },
         ...administered("session.rm", () => ({ account, client, id: session.id })),
       });

@@ -1,7 +1,7 @@
 /** The signed-in user, and requests over that user's NATS connection. */
 
 import { reload } from "./status_address.js";
-import { nats } from "./status_syntax.js";
+import { natsJson } from "./status_syntax.js";
 import { textOf } from "./status_text.js";
 
 /** `user` is "" for nobody, and `undefined` until the server has replied. */
@@ -34,7 +34,7 @@ export async function command(name, request) {
 /** The `act` and `command` of a dialog for an admin command. `requestOf` gets the dialog's values. */
 export const administered = (name, requestOf) => ({
   act: (values) => command(name, requestOf(values)),
-  command: (values) => nats("request", `_STAN.admin.${session.clusterId}.${name}`, JSON.stringify(requestOf(values))),
+  command: (values) => natsJson(`_STAN.admin.${session.clusterId}.${name}`, requestOf(values)),
 });
 
 /** Another tab may have signed in to another account, so the server compares it. */
@@ -49,3 +49,16 @@ export async function request(subject, data, headers = []) {
 }
 
 export const api = (verb, body) => request(`$JS.API.${verb}`, body === undefined ? "" : JSON.stringify(body));
+
+/**
+ * Rejects if what a dialog has said about `stream` may no longer be true. It asks the status, because the permission to
+ * remove something does not include `STREAM.INFO`.
+ */
+export async function checkUnchanged(stream) {
+  const name = stream.account ? `${stream.account}/${stream.name}` : stream.name;
+  const response = await fetch(`streaming/statusz?${new URLSearchParams({ list: "live", stream: name })}`);
+  const { stream: present } = await response.json();
+  if (["created", "retention", "max_msgs_per_subject"].some((key) => present?.[key] !== stream[key])) {
+    throw new Error(`Stream ${stream.name} has changed meanwhile: cancel, and open this dialog again.`);
+  }
+}

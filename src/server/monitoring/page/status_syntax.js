@@ -1,15 +1,33 @@
 /** Converts between what users type or read and what the protocols need. These functions use no browser API. */
 
-/** Joins words into a line for a POSIX shell. */
-export function nats(...words) {
-  const quoted = (word) => /^[\w.,:=/@+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-  return ["nats", ...words.map(String).map(quoted)].join(" ");
+/**
+ * Returns a line for a POSIX shell, or "" if no line would pass the same text to the program. `words` are the page's
+ * own. Users' text belongs in `operands`, or after the "=" of one of the `flags`.
+ */
+export function commandLine(words, operands, flags = []) {
+  const texts = operands.map(String);
+  // `nats` drops every "--", and a terminal acts on pasted control characters.
+  if (texts.includes("--") || /[^\P{Cc}\n]/u.test([...texts, ...flags].join(""))) return "";
+  // Before "--", `nats` reads "-x" as a flag and replaces "@x" with the lines of that file.
+  const rest = texts.some((text) => /^[-@]/.test(text)) ? [...flags, "--", ...texts] : [...texts, ...flags];
+  const quoted = (word) => /^(?!=)[\w.,:=/@+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+  return [words, ...rest.map(quoted)].join(" ");
 }
 
-/** Keeps arguments from being read as flags. */
-export const operands = (...words) => words.some((word) => word.startsWith("-")) ? ["--", ...words] : words;
+/** `nats` takes an empty operand as missing: it prompts, reads its input, or deletes a bucket in place of a key. */
+export const nats = (verb, operands, flags) =>
+  operands.includes("") ? "" : commandLine(`nats ${verb}`, operands, flags);
 
-export const natsApi = (verb, body) => nats("request", `$JS.API.${verb}`, JSON.stringify(body));
+/** `verb` is "pub" or "request". Both expand templates, which cannot be turned off for headers. */
+export function natsMessage(verb, { subject, data, headers = [] }) {
+  if (subject === "" || headers.some((line) => line.includes("{{"))) return "";
+  const flags = headers.map((line) => `--header=${line}`);
+  if (`${subject} ${data}`.includes("{{")) flags.push("--no-templates");
+  return commandLine(`nats ${verb}`, [subject, data], flags);
+}
+
+export const natsJson = (subject, body) => natsMessage("request", { subject, data: JSON.stringify(body) });
+export const natsApi = (verb, body) => natsJson(`$JS.API.${verb}`, body);
 
 /** A number with one of `units`, which are in descending order. */
 function measure(units, example) {
@@ -70,4 +88,14 @@ export function matches(filter, subject) {
   const [wanted, tokens] = [filter.split("."), subject.split(".")];
   return (wanted.at(-1) === ">" ? tokens.length >= wanted.length : tokens.length === wanted.length) &&
     wanted.every((token, i) => token === "*" || token === ">" || token === tokens[i]);
+}
+
+/** Converts the bounds of a search. One that is invalid throws, because ignoring it would select more. */
+export function boundsOf({ before = "", to = "" }) {
+  const time = new Date(`${before}Z`);
+  // A date such as February 30 would be read as one in March.
+  const isTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d/.test(before) && time.toJSON()?.startsWith(before.slice(0, 16));
+  if (before !== "" && !isTime) throw new Error(`"${before}" is not valid: give a date and a time.`);
+  if (to !== "" && !(Number.isSafeInteger(Number(to)) && to >= 1)) throw new Error(`"${to}" is not a sequence.`);
+  return { time: isTime ? time.toJSON() : undefined, to: Number(to) || undefined };
 }
