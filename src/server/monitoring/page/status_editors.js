@@ -144,7 +144,8 @@ export async function editStream(stream) {
     ...{ settings: isBucket ? BUCKET : STREAM, before, save },
     request: (_, config) => [`STREAM.UPDATE.${stream.name}`, withFittingWindow(config)],
     command(_, config) {
-      const flags = editFlags(STREAM_EDIT, before, withFittingWindow(config));
+      // `nats kv edit` resets further settings, and `nats stream edit` warns against editing a bucket.
+      const flags = stream.kind === "streams" && editFlags(STREAM_EDIT, before, withFittingWindow(config));
       return flags && nats("stream edit", [stream.name], flags);
     },
     effect: (config) =>

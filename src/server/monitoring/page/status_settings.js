@@ -58,7 +58,7 @@ const KEPT = new Set([
   ...["durable_name", "replay_policy", "max_waiting", "deliver_subject", "deliver_group", "pause_until"],
 ]);
 
-/** The flags of `nats stream edit`. They also serve for buckets, because `nats kv edit` resets further settings. */
+/** The flags of `nats stream edit`. The last two have no field in a stream's editor. */
 export const STREAM_EDIT = [
   ...STREAM.filter(([, key]) => key !== "retention"),
   ["", "max_msg_size", "max-msg-size", BYTES],
