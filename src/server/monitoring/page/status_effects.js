@@ -11,7 +11,8 @@ export const brokerNote = ({ name }) =>
       "with its messages."
     : "";
 
-export function copiesNote({ copies = [], more_copies: more }) {
+export function copiesNote(stream) {
+  const { copies = [], more_copies: more } = stream;
   const names = copies.join(", ") + (more > 0 ? ` and ${whole.format(more)} more` : "");
   return copies.length === 0 ? "" : `It is the origin of ${names}, which will get no more messages from it.`;
 }

@@ -19,7 +19,8 @@ export const nats = (verb, operands, flags) =>
   operands.includes("") ? "" : commandLine(`nats ${verb}`, operands, flags);
 
 /** `verb` is "pub" or "request". Both expand templates, which cannot be turned off for headers. */
-export function natsMessage(verb, { subject, data, headers = [] }) {
+export function natsMessage(verb, message) {
+  const { subject, data, headers = [] } = message;
   if (subject === "" || headers.some((line) => line.includes("{{"))) return "";
   const flags = headers.map((line) => `--header=${line}`);
   if (`${subject} ${data}`.includes("{{")) flags.push("--no-templates");
