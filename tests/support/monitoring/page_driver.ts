@@ -64,7 +64,8 @@ export function driverOf(page: BrowserPage) {
       if (SCREENSHOTS) {
         Deno.writeFileSync(`${SCREENSHOTS}/${name}-${width}-${dark ? "dark" : "light"}.png`, await page.screenshot());
       }
-      const fits = `document.documentElement.scrollWidth <= ${width} && lists.scrollWidth <= lists.clientWidth`;
+      const fits = `document.documentElement.scrollWidth <= ${width} &&
+        [lists, tabs].every((each) => each.scrollWidth <= each.clientWidth)`;
       assert.ok(await page.evaluate(fits), `${name} is too wide`);
       assert.equal(await page.evaluate(`document.querySelectorAll("img, b, #lists svg, dialog svg").length`), 0, name);
     },
