@@ -27,7 +27,7 @@ export interface ServerFlags {
   readonly replace_durable?: boolean | undefined;
   /** Enable admin commands. */
   readonly administration?: boolean | undefined;
-  /** Let NATS users sign in on the status page to browse messages and run admin commands. */
+  /** Let NATS users sign in on the status page and do there what their permissions allow. */
   readonly page_login?: boolean | undefined;
   /** Comma-separated URLs of external NATS servers to use instead of the embedded one. */
   readonly nats_server?: string | undefined;

@@ -104,7 +104,7 @@ const identityRows: readonly OptionRow[] = [
     kind: "bool",
     flags: ["page_login"],
     keys: ["page_login"],
-    help: "Let NATS users sign in on the status page to browse messages and run admin commands",
+    help: "Let NATS users sign in on the status page and do there what their permissions allow",
     more: "See [Monitoring](monitoring.md).",
   },
 ];
