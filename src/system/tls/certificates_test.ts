@@ -4,6 +4,7 @@ import {
   authority,
   certificatePath,
   clientIdentity,
+  directoryUser,
   expiredAuthority,
   expiredIdentity,
   type Identity,
@@ -12,7 +13,15 @@ import {
   shortIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
-import { certificatesIn, nativeAuthorities, pemChecks, refusalOfKeyPair } from "./certificates.ts";
+import { isCurrentRuntime } from "../runtime_version.ts";
+import {
+  certificatesIn,
+  nativeAuthorities,
+  pemChecks,
+  refusalForHttps,
+  refusalOfKeyPair,
+  refusalOfPem,
+} from "./certificates.ts";
 
 const fault = ({ certificate, key }: Identity) => refusalOfKeyPair(certificate, key);
 
@@ -91,4 +100,22 @@ Deno.test("the runtime's native TLS gets a certificate that is no authority only
       .map(({ subject }) => subject);
   assert.deepEqual(subjects("localhost"), ["CN=odd authority", "CN=server,OU=test"]);
   assert.deepEqual(subjects("elsewhere.test"), ["CN=odd authority"]);
+});
+
+Deno.test("the files of a port are checked as far as it has them", () => {
+  const { certificate, key } = serverIdentity;
+  for (const options of [{}, { certificate }, { key }, { certificate, key, authorities: authority }]) {
+    assert.equal(refusalOfPem(options), undefined);
+  }
+  assert.equal(refusalOfPem({ authorities: key }), "CA file, it holds no certificate in PEM format");
+  assert.equal(refusalOfPem({ certificate: key, key }), "tls: failed to find any PEM data in certificate input");
+  assert.equal(refusalForHttps(certificate), undefined);
+  assert.equal(refusalForHttps(version1Identity.certificate) !== undefined, isCurrentRuntime);
+});
+
+Deno.test("a subject has a short form only if it has uncommon attributes", () => {
+  const [common, uncommon] = certificatesIn(clientIdentity.certificate + directoryUser);
+  assert.equal(common!.shortSubject, undefined);
+  assert.match(uncommon!.subject, /DC=/);
+  assert.match(uncommon!.shortSubject!, /^CN=(?!.*DC=)/);
 });

@@ -8,9 +8,10 @@ import {
   serverIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
+import { alternativeNames, authorityFlag, dnsName, encoded } from "../../../tests/support/made_certificates.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
 import { parsedCertificates, peerOf } from "./certificates.ts";
-import { acceptedClient, acceptedServer } from "./peer_checks.ts";
+import { acceptedClient, acceptedServer, serverCheck } from "./peer_checks.ts";
 import { ownChain } from "./server_sockets.ts";
 import { pemOf } from "./x509/pem.ts";
 
@@ -52,4 +53,31 @@ Deno.test("a server presents its certificate file, and from the CA file only its
   assert.equal(ownChain(own, authorities), own + intermediate);
   assert.equal(ownChain(own + intermediate, authorities), own + intermediate);
   assert.equal(ownChain(own, authority + chainAuthority), own);
+});
+
+Deno.test("a server with another name is refused with the names that it has", { ignore }, () => {
+  const reasonFor = (host: string, ...names: Uint8Array[]) => {
+    const raw = encoded("a", { extensions: [alternativeNames(...names)] });
+    const verdict = acceptedServer([raw], [host], { authorities: "" });
+    return "reason" in verdict ? verdict.reason.replace("Hostname/IP does not match certificate's altnames: ", "") : "";
+  };
+  assert.equal(reasonFor("b", dnsName("a\n")), "Host: b. is not in the cert's altnames: DNS:a?");
+  assert.equal(reasonFor("10.0.0.1", dnsName("a")), "IP: 10.0.0.1 is not in the cert's list: DNS:a");
+  assert.equal(reasonFor("a"), "the common name does not count: make a certificate with subjectAltName=DNS:a");
+});
+
+Deno.test("a library's check follows the linked certificates, and returns its error", { ignore }, () => {
+  const extensions = [authorityFlag()];
+  const own = { raw: encoded("own", { issuer: "middle" }) };
+  const issuer = { raw: encoded("middle", { issuer: "root", extensions }) };
+  const peer = { ...own, issuerCertificate: Object.assign(issuer, { issuerCertificate: issuer }) };
+  const root = pemOf({ raw: encoded("root", { extensions }) });
+  const codeOf = (checksName: boolean, shown: object) =>
+    (serverCheck(root, checksName)("elsewhere.test", shown) as { code?: string } | undefined)?.code;
+  assert.deepEqual([codeOf(false, peer), codeOf(true, peer), codeOf(false, own), codeOf(false, {})], [
+    undefined,
+    "ERR_TLS_CERT_ALTNAME_INVALID",
+    "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+    "CERT_REJECTED",
+  ]);
 });

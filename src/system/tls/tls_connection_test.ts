@@ -124,6 +124,38 @@ for (const isDirect of [true, false]) {
     assert.equal((await readAll(sides.server, 100)).length, 5);
   });
 
+  Deno.test(`${way}: a failed write fails all later ones, and leaves the input readable`, { ignore }, async () => {
+    await using sides = await pair(isDirect);
+    await sides.client.write(new Uint8Array(5));
+    let writes = 0;
+    sides.ends[0].write = () => (writes++, Promise.reject(new Error("gone")));
+    for (const size of [600_000, 1]) {
+      await assert.rejects(sides.server.write(new Uint8Array(size)), { message: "cannot write: gone" });
+      if (isDirect) assert.equal(writes, 1);
+    }
+    assert.equal(await sides.server.read(new Uint8Array(100)), 5);
+  });
+
+  Deno.test(`${way}: a close discards the unread input, and closes the connection`, { ignore }, async () => {
+    await using sides = await pair(isDirect);
+    await sides.client.write(new Uint8Array(1_000));
+    assert.equal(await sides.server.read(new Uint8Array(10)), 10);
+    let closes = 0;
+    sides.ends[0].close = () => void closes++;
+    await Promise.all([sides.server.close(), sides.server.close()]);
+    assert.deepEqual([await sides.server.read(new Uint8Array(10)), closes], [0, 1]);
+    assert.ok(sides.server.encrypted.destroyed);
+    assert.equal(await sides.client.read(new Uint8Array(100)), 0);
+  });
+
+  Deno.test(`${way}: a peer that has stopped sending still reads`, { ignore }, async () => {
+    await using sides = await pair(isDirect);
+    sides.socket.end();
+    assert.equal(await sides.server.read(new Uint8Array(100)), 0);
+    await sides.server.write(new Uint8Array(5));
+    assert.equal(await sides.client.read(new Uint8Array(100)), 5);
+  });
+
   Deno.test(`${way}: after a close, a pending read returns 0 and a write fails`, { ignore }, async () => {
     await using sides = await pair(isDirect);
     const reading = sides.server.read(new Uint8Array(1));

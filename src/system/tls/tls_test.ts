@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
 import {
   authority,
+  chainAuthority,
+  chainedIdentity,
   clientIdentity,
   expiredAuthority,
   expiredIdentity,
@@ -24,7 +26,9 @@ import {
   type TlsOptions,
 } from "../../ports/network.ts";
 import { systemNetwork } from "../network/network.ts";
+import { parsedCertificates } from "./certificates.ts";
 import { selfSignedIdentity } from "./self_signed.ts";
+import { pemOf } from "./x509/pem.ts";
 
 const network = systemNetwork();
 
@@ -395,3 +399,60 @@ Deno.test(
     });
   },
 );
+
+Deno.test("each side reports the peer's verified path, or else its certificate", { ignore }, () => {
+  const pems = (text: string) => parsedCertificates(text).map(pemOf);
+  const server = { ...serverIdentity, authorities: chainAuthority, verify: true };
+  return handshake({ server, client: { ...chainedIdentity, verify: false } }, async (sides) => {
+    assert.deepEqual(connected(sides.server).tls!.chain!(), pems(chainedIdentity.certificate + chainAuthority));
+    assert.deepEqual(connected(sides.client).tls!.chain!(), pems(serverIdentity.certificate));
+  });
+});
+
+Deno.test("the server presents the certificate for the name that the client asks for", { ignore }, () => {
+  const server = { ...clientIdentity, otherCertificates: [serverIdentity] };
+  return handshake({ server, client: { ...trusting, serverName: "localhost" } }, async (sides) => {
+    assert.equal(connected(sides.client).tls!.peer!.subject, "CN=server,OU=test");
+  });
+});
+
+Deno.test("a refused client gets the refusal, and its connection is closed", { ignore }, async () => {
+  const { listener, server, client } = await accepted();
+  const written: number[] = [];
+  const write = server.write.bind(server);
+  server.write = (bytes) => (written.push(bytes.length), write(bytes));
+  const options = { ...serverIdentity, verify: true, refusal: new Uint8Array(5_000), timeout: TEST_TIMEOUT };
+  await Promise.all([
+    assert.rejects(network.secureServer(server, options), /has shown no certificate/),
+    network.secureClient(client, { ...trusting, timeout: TEST_TIMEOUT }).then((secured) => secured.close(), () => {}),
+  ]);
+  assert.ok(written.some((length) => length > 5_000));
+  await assert.rejects(write(new Uint8Array(1)));
+  listener.close();
+});
+
+Deno.test("a session that the port would refuse is not resumed", { ignore }, async () => {
+  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
+  // This client keeps its sessions.
+  const { certificate: cert, key } = clientIdentity;
+  using client = Deno.createHttpClient({ caCerts: [authority], cert, key, poolMaxIdlePerHost: 0 });
+  /** Returns the server's version or its error. */
+  const connect = async (options: TlsOptions) => {
+    const fetched = fetch(`https://127.0.0.1:${listener.address.port}`, { client }).catch(() => {});
+    const all = { ...serverIdentity, verify: true, timeout: TEST_TIMEOUT, ...options };
+    const server = await network.secureServer((await listener.accept())!, all).catch(asError);
+    if (!(server instanceof Error)) {
+      await server.read(new Uint8Array(1_000));
+      await server.write(new TextEncoder().encode("HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n"));
+      await server.close();
+    }
+    await fetched;
+    return server instanceof Error ? server.message : server.tls!.version;
+  };
+  assert.deepEqual([await connect(trusting), await connect(trusting)], ["TLSv1.3", "TLSv1.3"]);
+  const changed = { authorities: oddAuthority };
+  assert.match(await connect({ ...changed, needsTls13: true }), /earlier session cannot be resumed: no authority/);
+  assert.equal(await connect(trusting), "TLSv1.3");
+  assert.match(await connect(changed), /^TLS handshake error: no authority/);
+  listener.close();
+});

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import tls from "node:tls";
 import { authority, serverIdentity } from "../../../../tests/support/certificates.ts";
+import { scriptedConnection } from "../../../../tests/support/virtual/scripted_connection.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isCurrentRuntime } from "../../runtime_version.ts";
 import { openTlsPair } from "./tls_pair.ts";
@@ -138,4 +139,17 @@ Deno.test("a certificate that cannot be used fails the handshake", async () => {
   assert.equal(await client.read(new Uint8Array(1)).catch(() => 0), 0);
   client.close();
   listener.close();
+});
+
+Deno.test("spliced TLS: the addresses are those of the connection, not of the pair", () =>
+  secured(async ({ server, plain }) => assert.deepEqual([server.local, server.remote], [plain.remote, plain.local])));
+
+Deno.test("spliced TLS: a refusal closes the connection", async () => {
+  for (const verify of [true, false]) {
+    const raw = scriptedConnection(new TextEncoder().encode("CONNECT {}\r\n"));
+    const options = { ...serverIdentity, verify, timeout: TEST_TIMEOUT };
+    await assert.rejects(secureBySplicing(raw, options), verify ? /client certificates/ : /TLS handshake error/);
+    assert.ok(raw.isClosed);
+    if (verify) assert.deepEqual(raw.written, []);
+  }
 });
