@@ -25,3 +25,27 @@ Deno.test("a cycle is found through a mirror, and when a stream sources itself",
   assert.equal(hasCycle(stream("d", { name: "c" }), [mirror, stream("c", { name: "b" })]), false);
   assert.equal(hasCycle(stream("a", { name: "a" }), []), true);
 });
+
+Deno.test("subjects are followed through filters, functions and the user's consumer", () => {
+  const reaches = (filter_subject: string, ...sources: Partial<StreamSource>[]) =>
+    hasCycle(
+      stream("0", { name: `${sources.length}`, filter_subject }),
+      sources.map((source, i) => stream(`${i + 1}`, { name: `${i}`, ...source })),
+    );
+  const filters = (...all: string[]) => all.map((filter_subject) => ({ filter_subject }));
+  const rule = (dest: string) => ({ subject_transforms: [{ src: "a.*", dest }] });
+  const cases: [Partial<StreamSource>[], string, string][] = [
+    [filters("a.*.c", "*.b.*"), "a.b.c", "a.x.c"],
+    [filters("a.>", "*.b"), "a.b", "a.x"],
+    [filters("*.b", "a.>"), "a.b", "a.x"],
+    [[rule("x.$1.y")], "x.b.y", "x.b.z"],
+    [[rule("x.{{split(1,-)}}")], "x.b.c", "y.b"],
+    [[...filters("*.b"), rule("a.*")], "a.b", "a.c"],
+    [[...filters("*.b"), { ...rule("x"), consumer: { name: "c", deliver_subject: "d" } }], "c.b", "c.c"],
+  ];
+  for (const [sources, passed, other] of cases) {
+    assert.deepEqual([reaches(passed, ...sources), reaches(other, ...sources)], [true, false], passed);
+  }
+  const loop = [stream("b", { name: "a" }, { sources: [{ name: "a" }, { name: "c" }] }), stream("c", { name: "b" })];
+  assert.equal(hasCycle(stream("a", { name: "other" }), loop), false);
+});

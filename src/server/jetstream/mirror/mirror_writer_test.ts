@@ -55,9 +55,10 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     refusalToGrow: (stream, size) => refusalToGrow({ machine, storeLimits }, stream, size),
     republish: (publish, outcome) => republishStored({ bus, machine }, driver.channel(CHANNEL), publish, outcome),
   };
+  const log = new RecordingLog();
   const copies = new Mirrors({
     writes,
-    log: new RecordingLog(),
+    log,
     ...{ machine, clock, domain: "", bus, nuid: new Nuid(new SeededRandom(1)) },
     journal: { commit } as unknown as Journal,
     ...{ recorder: { channels: new Map() } } as unknown as MessageStores,
@@ -75,7 +76,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     const { mirror, sources } = copies.shown(CHANNEL) as { mirror?: Status; sources?: Status[] };
     return mirror ?? sources![0]!;
   };
-  return { clock, net, origin, hooks, storeLimits, written, configure, stored, status };
+  return { clock, net, origin, hooks, storeLimits, written, configure, stored, status, copies, log };
 }
 
 Deno.test("a mirror keeps the origin's sequences, and reconnects where a delivery was lost", async () => {
@@ -398,4 +399,112 @@ Deno.test("a copy waits for a while if a known origin withholds its info", async
   const [first, end] = [errors.findIndex((each) => /STREAM.INFO/.test(each ?? "")), errors.lastIndexOf(undefined)];
   assert.ok(errors.slice(first, first + 100).every((each) => each !== undefined), "it waits");
   assert.ok(first >= 0 && end > first, "it continues");
+});
+
+Deno.test("a follower copies nothing and deletes nothing, and a leader resumes at the position", async () => {
+  const sources = [{ name: "O" }, ...Array.from({ length: 20 }, (_, i) => ({ name: "O", filter_subject: `x.${i}` }))];
+  const many = await fixture("work queue", { sources });
+  many.copies.follow();
+  await many.clock.advance(60_000);
+  assert.equal(many.origin.created.length, 10);
+  const { clock, net, origin, copies, configure, stored, status } = await fixture("work queue", SOURCE, [1, 2]);
+  origin.deliver([1]);
+  await clock.advance(1);
+  copies.follow();
+  origin.deliver([2]);
+  await configure({});
+  await clock.advance(60_000);
+  assert.deepEqual([stored(), origin.created.length, status()], [[1], 1, { name: "O", lag: 0, active: -1, seq: 1 }]);
+  assert.equal(await copies.startOver(CHANNEL, { name: "O" }, "id"), "it is not being copied");
+  copies.lead();
+  await configure({});
+  assert.ok(origin.created.length > 1);
+  net.fate = () => [];
+  await configure({ sealed: true });
+  copies.follow();
+  net.fate = () => undefined;
+  await clock.advance(60_000);
+  assert.deepEqual(origin.deleted, []);
+});
+
+Deno.test("a source that is added again keeps the consumer that was yet to be deleted", async () => {
+  const { clock, net, origin, configure } = await fixture("work queue", SOURCE);
+  net.fate = () => [];
+  await configure({ sources: [{ name: "P" }] });
+  net.fate = () => undefined;
+  await configure({});
+  await clock.advance(60_000);
+  assert.deepEqual(origin.deleted, []);
+});
+
+Deno.test("an update takes effect in a new session, and an unchanged source keeps its own", async () => {
+  const source = (deliver: string) => ({ sources: [{ name: "O", external: { api: "$JS.API", deliver } }] });
+  const { clock, origin, configure, stored } = await fixture("limits", source("a"), [1]);
+  for (const deliver of ["a", "b", "b"]) await configure(source(deliver));
+  origin.deliver([1]);
+  await clock.advance(1);
+  assert.deepEqual([origin.created.map(({ deliver_subject }) => deliver_subject[0]), stored()], [["a", "b"], [1]]);
+  await configure({ ...source("b"), sealed: true });
+  await clock.advance(60_000);
+  assert.equal(origin.created.length, 2);
+});
+
+Deno.test("a refused commit is reported if the store is at fault, and repeated with a backoff", async () => {
+  for (const code of ["store", "too-large", "busy"] as const) {
+    const { clock, origin, hooks, stored, status } = await fixture("limits", MIRROR, [1, 2]);
+    const [times, begin] = [[] as number[], clock.now()];
+    hooks.before = async () => {
+      if (times.push(clock.now() - begin) !== 9) throw new NotCommitted(code, "the cause");
+    };
+    origin.deliver([1, 2]);
+    await clock.advance(7_200);
+    assert.deepEqual([times, stored()], [[0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150, 7_150, 7_200], [1]]);
+    assert.equal(/the cause/.test(status().error?.description ?? ""), code !== "busy");
+  }
+});
+
+Deno.test("a source starts over once for each request, and not while it stores messages", async () => {
+  const { clock, origin, hooks, copies, log, stored } = await fixture("limits", SOURCE, [1]);
+  const startOver = async (id: string) => {
+    const result = copies.startOver(CHANNEL, { name: "O" }, id);
+    await clock.advance(1_000);
+    return result;
+  };
+  const { promise, resolve } = Promise.withResolvers<void>();
+  hooks.before = () => promise;
+  origin.deliver([1]);
+  await clock.advance(1);
+  assert.match(await startOver("a") ?? "", /^it is storing messages/);
+  resolve();
+  await clock.advance(1);
+  assert.deepEqual([await startOver("a"), await startOver("a")], [undefined, undefined]);
+  origin.deliver([1]);
+  await clock.advance(1);
+  assert.deepEqual([stored(), origin.starts], [[1, 2], [1, 1]]);
+  assert.equal(log.count(/^WRN Stream "copy": its source "O" was reset.* after message 1,/), 1);
+});
+
+Deno.test("removed messages and an unverified position are logged once, and reported for an hour", async () => {
+  const { clock, net, origin, copies, log } = await fixture("limits", MIRROR, [1]);
+  const reconnect = async (held: number[]) => {
+    origin.held = held;
+    origin.lose();
+    origin.heartbeat();
+    await clock.advance(10_000);
+  };
+  const doubts = () => {
+    const { mirror } = copies.shown(CHANNEL, { withDoubts: true }) as { mirror: Record<string, unknown> };
+    return [mirror.missed, mirror.unverified];
+  };
+  origin.deliver([1]);
+  for (let i = 0; i < 2; i++) await reconnect([1]);
+  assert.deepEqual([doubts(), log.count(/cannot be verified.* up to 1 .* seal this one$/)], [[0, 1], 1]);
+  origin.exportInfo("1970-01-01T00:00:00.000001Z");
+  for (const first of [3, 3, 4]) await reconnect([first]);
+  origin.deliver([4]);
+  await reconnect([8]);
+  assert.deepEqual([doubts(), log.lines.map((line) => /removed (\d)/.exec(line)?.[1]).join("")], [[5, 1], "123"]);
+  net.fate = () => [];
+  await clock.advance(3_600_000);
+  assert.deepEqual(doubts(), [0, 0]);
 });
