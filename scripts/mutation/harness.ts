@@ -12,6 +12,10 @@ export interface TestCase {
 }
 
 export const COVERAGE_FILE = "coverage.jsonl";
+/** Longer than any wait of a passing test. Unlike a limit on the duration, it does not depend on the machine's load. */
+const IDLE_SECONDS_MAX = 12;
+/** A process that uses less CPU time in a second, in microseconds, is idle. */
+const IDLE_USAGE = 5_000;
 
 type Definition = Deno.TestDefinition & { readonly file: string };
 
@@ -46,7 +50,18 @@ export async function recordCoverage(files: readonly string[]): Promise<void> {
   }
 }
 
+function exitWhenIdle(): void {
+  let [before, idleSeconds] = [cpuUsage(), 0];
+  Deno.unrefTimer(setInterval(() => {
+    const { user, system } = cpuUsage(before);
+    before = cpuUsage();
+    idleSeconds = user + system < IDLE_USAGE ? idleSeconds + 1 : 0;
+    if (idleSeconds > IDLE_SECONDS_MAX) Deno.kill(Deno.pid, "SIGALRM");
+  }, 1_000));
+}
+
 export async function runCases(cases: readonly TestCase[]): Promise<void> {
+  exitWhenIdle();
   const definitions = await definitionsIn(new Set(cases.map(({ file }) => file)));
   const byName = Map.groupBy(definitions, ({ name }) => name);
   for (const name of new Set(cases.map(({ name }) => name))) for (const each of byName.get(name) ?? []) Deno.test(each);

@@ -26,6 +26,8 @@ const COPIED = ["src", "tests", "scripts", "docs", "cli.ts", "mod.ts", "deno.jso
 /** For a test that waits for ever. An endless loop meets a limit on CPU time, which a busy machine does not distort. */
 const TIMEOUT = 180_000;
 const START_SECONDS = 8;
+/** The CPU time of the tests that run first, in milliseconds. They catch most changes, and load few files. */
+const FIRST_RUN = 500;
 
 function testsIn(path: string): string[] {
   if (!Deno.statSync(path).isDirectory) return path.endsWith("_test.ts") ? [path] : [];
@@ -53,13 +55,13 @@ async function run(call: string, argument: unknown, cpuSeconds?: number): Promis
   const test = 'exec "$0" test -A --no-check all_test.js';
   const script = cpuSeconds === undefined ? test : `ulimit -t ${cpuSeconds}; ${test} --fail-fast`;
   const signal = cpuSeconds === undefined ? new AbortController().signal : AbortSignal.timeout(TIMEOUT);
-  const { success } = await new Deno.Command("sh", {
+  const { success, signal: cause } = await new Deno.Command("sh", {
     args: ["-c", script, Deno.execPath()],
     signal,
     stdout: "null",
     stderr: "null",
   }).spawn().status;
-  return success ? "survived" : signal.aborted ? "timed out" : "caught";
+  return success ? "survived" : signal.aborted || cause === "SIGALRM" ? "timed out" : "caught";
 }
 
 async function withChanges<T>(
@@ -87,9 +89,12 @@ async function coverageOf(target: Target, sample: readonly Mutant[]): Promise<Te
 async function resultOf(cases: readonly TestCase[], file: string, seconds: number): Promise<Result> {
   for (const folder of ["src/", "tests/"]) {
     const chosen = chosenTests(cases.filter((each) => each.file.startsWith(folder)), file, 1_000 * seconds);
-    const limit = START_SECONDS + Math.ceil(3 * chosen.reduce((sum, { cost }) => sum + cost, 0) / 1_000);
-    const result = chosen.length === 0 ? "survived" : await run("runCases", chosen, limit);
-    if (result !== "survived") return result;
+    const first = chosenTests(chosen, file, FIRST_RUN);
+    for (const part of [first, chosen.slice(first.length)].filter(({ length }) => length > 0)) {
+      const limit = START_SECONDS + Math.ceil(3 * part.reduce((sum, { cost }) => sum + cost, 0) / 1_000);
+      const result = await run("runCases", part, limit);
+      if (result !== "survived") return result;
+    }
   }
   return cases.length === 0 ? "not reached" : "survived";
 }

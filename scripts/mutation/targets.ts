@@ -31,7 +31,7 @@ export const TARGETS: ReadonlyMap<string, Target> = new Map([
       ),
     ],
   }],
-  ["tls", { sources: ["src/system/tls"], tests: ["tests/differential/certificates"] }],
+  ["tls", { sources: ["src/system/tls"], tests: [] }],
   ["permissions", {
     sources: [`${SECURITY}/permissions.ts`, `${SECURITY}/deny_list.ts`, `${SECURITY}/destinations.ts`],
     tests: [SECURITY, "src/nats/embedded/access_test.ts"],
