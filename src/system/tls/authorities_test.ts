@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { authority, certificatePath, serverIdentity } from "../../../tests/support/certificates.ts";
 import { TEST_TIMEOUT } from "../../../tests/support/deadline.ts";
 import { testInOwnProcess } from "../../../tests/support/own_process.ts";
+import { nodeFs } from "../node_modules.ts";
 import { machineAuthorities } from "./authorities.ts";
 import { systemNetwork } from "../network/network.ts";
 
@@ -22,4 +23,24 @@ testInOwnProcess(import.meta.url, "a certificate of an authority that the machin
   } finally {
     listener.close();
   }
+});
+
+Deno.test("the machine's authorities are the named file, or on Linux the first of the usual ones", () => {
+  const found = (variables: Record<string, string>, ...files: string[]) => {
+    const [fs, { get }] = [nodeFs(), Deno.env];
+    const { readFileSync } = fs;
+    Deno.env.get = (name) => variables[name];
+    Object.assign(fs, { readFileSync: (file: string) => files.includes(file) ? file : assert.fail() });
+    try {
+      return machineAuthorities();
+    } finally {
+      Deno.env.get = get;
+      Object.assign(fs, { readFileSync });
+    }
+  };
+  const usual = ["/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"];
+  assert.equal(found({ SSL_CERT_FILE: "own" }, "own", ...usual), "own");
+  assert.equal(found({}, ...usual), Deno.build.os === "linux" ? usual[0] : undefined);
+  assert.equal(found({}), undefined);
+  assert.match(found({ DENO_TLS_CA_STORE: "," }) ?? "", /BEGIN CERTIFICATE/);
 });

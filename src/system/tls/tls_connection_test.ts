@@ -5,6 +5,7 @@ import tls from "node:tls";
 import fc from "fast-check";
 import { serverIdentity } from "../../../tests/support/certificates.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
+import { afterDeferredWork } from "./record_layer.ts";
 import { TlsConnection } from "./tls_connection.ts";
 
 const ignore = !isCurrentRuntime;
@@ -169,4 +170,20 @@ Deno.test("a session takes at most 64 KiB at once, because it keeps a buffer of 
   await using sides = await pair(true);
   await sides.client.write(new Uint8Array(200_000));
   assert.ok(await sides.server.read(new Uint8Array(200_000)) <= 65_536);
+});
+
+Deno.test("ciphertext is written one part at a time", { ignore }, async () => {
+  await using sides = await pair(true);
+  const open: (() => void)[] = [];
+  const write = sides.ends[0].write;
+  sides.ends[0].write = () => new Promise((resolve) => open.push(resolve));
+  const writes = [1, 2].map((size) => sides.server.write(new Uint8Array(size)));
+  for (let left = 3; left > 0; left--) {
+    await afterDeferredWork();
+    if (left === 2) writes.push(sides.server.write(new Uint8Array(3)));
+    assert.equal(open.length, 1);
+    open.pop()!();
+  }
+  await Promise.all(writes);
+  sides.ends[0].write = write;
 });

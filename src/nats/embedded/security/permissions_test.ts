@@ -60,6 +60,8 @@ Deno.test("beyond 4,096 open replies, an expired one is evicted before the oldes
   assert.ok(user.mayReply(text("0")));
   user.allowReply(text("last"));
   assertSplit((each) => user.mayReply(text(each)), ["1", "last"], ["0"]);
+  user.allowReply(text("later"));
+  assertSplit((each) => user.mayReply(text(each)), ["2", "later"], ["1"]);
 });
 
 Deno.test("an entry with a queue group applies to that group only", () => {
@@ -100,4 +102,15 @@ Deno.test("a denied payload is withheld under whichever subject it travels", () 
   assertSplit((each) => receives({ allow: ["$MQTT.>", "yes"] }, builtMessage(`$MQTT.publish.${each}`)), ["yes"], [
     "no",
   ]);
+});
+
+Deno.test("at most 128 results of publishes are cached", () => {
+  const user = of({ publish: { allow: ["$JS.API.X"] } });
+  // A cached result does not depend on the prefix, which shows whether it is still there.
+  const isCached = () => user.mayPublishTo(text("$JS.hub.API.X"));
+  user.mayPublishTo(text("$JS.hub.API.X"), text("$JS.hub.API."));
+  for (let i = 1; i < 128; i++) user.mayPublishTo(text(`${i}`));
+  assert.ok(isCached());
+  user.mayPublishTo(text("more"));
+  assert.ok(!isCached());
 });

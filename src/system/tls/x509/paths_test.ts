@@ -108,4 +108,10 @@ Deno.test("a path repeats no entity, but may repeat a name with another key", ()
   const issued = made("own", { issuer: "root", signer: "new" });
   assert.deepEqual(found({ own: issued, presented: [renewed] }), [issued, renewed, root]);
   assert.equal(codeOf({ own: made("root") }), "UNABLE_TO_VERIFY_LEAF_SIGNATURE");
+  const loops = new Array<Certificate>(5).fill(authority("middle"));
+  const chain = [["middle", "upper"], ["upper", "top"], ["top", "root"]] as const;
+  assert.equal(
+    codeOf({ presented: [...loops, ...chain.map(([name, issuer]) => authority(name, { issuer }))] }),
+    "valid",
+  );
 });
