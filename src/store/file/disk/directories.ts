@@ -77,7 +77,9 @@ export class Directories {
   changed(path: string): Syncable {
     let directory = this.#changed.get(path);
     if (directory === undefined) {
-      directory = new Directory(path, this.#files, () => this.#changed.delete(path));
+      // A queued fsync can end after its object has left the map, and does not cover the changes of a later one.
+      const onDurable = () => this.#changed.get(path) === directory && this.#changed.delete(path);
+      directory = new Directory(path, this.#files, onDurable);
       this.#changed.set(path, directory);
     }
     directory.isChanged = true;
