@@ -12,7 +12,15 @@ const SECURITY = "src/nats/embedded/security";
 
 export const TARGETS: ReadonlyMap<string, Target> = new Map([
   ["raft", { sources: ["src/raft"], tests: ["tests/scenarios/raft"] }],
-  ["store", { sources: ["src/store/file"], tests: [] }],
+  ["store", {
+    sources: ["src/store/file"],
+    tests: [
+      "src/store/conformance_test.ts",
+      "src/store/model_test.ts",
+      "src/server/replica/placeholders_test.ts",
+      "src/server/replica/snapshots/sparse_restore_test.ts",
+    ],
+  }],
   ["streaming", {
     sources: ["src/streaming"],
     tests: ["consumers", "publishing", "copies/restored_streams_test.ts", "copies/stream_loader_test.ts"].map((each) =>
