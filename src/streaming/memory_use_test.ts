@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../tests/support/machine/machine_driver.ts";
+import { StreamDriver } from "../../tests/support/machine/stream_driver.ts";
+import { countMemory, MEMORY_OF, memoryOfDefinition } from "./memory_use.ts";
 
 Deno.test("a snapshot replaces the members' budgets", () => {
   const [driver, other] = [new MachineDriver(), new MachineDriver()];
@@ -9,4 +11,43 @@ Deno.test("a snapshot replaces the members' budgets", () => {
   other.commit({ kind: "set budget", node: "c", capacity: 3 });
   other.machine.restore(driver.machine.snapshot());
   assert.deepEqual([...other.machine.state.budgets], [["a", 2 ** 40]]);
+});
+
+Deno.test("each part of the state counts in its own sum", () => {
+  const driver = new StreamDriver({ allow_msg_schedules: true });
+  const { stream } = driver.own, consumer = driver.named("c");
+  driver.connect();
+  driver.sub();
+  driver.add({ subject: "a.a", lines: ["Nats-Msg-Id: 1"] });
+  driver.pull(consumer, 1);
+  stream.schedules!.set(1, { state: "new", due: 1 });
+  const sums = { sessions: 0, streams: 0, consumers: 0, pending_messages: 0, indexes: 0, message_ids: 0, schedules: 0 };
+  countMemory(driver.machine.state, sums);
+  const ofConfig = ({ config }: { config: object }) => memoryOfDefinition(JSON.stringify(config));
+  assert.deepEqual(sums, {
+    sessions: MEMORY_OF.stanClient,
+    streams: 2 * MEMORY_OF.channel + MEMORY_OF.stream + ofConfig(stream),
+    consumers: 2 * MEMORY_OF.subscription + MEMORY_OF.consumer + ofConfig(consumer),
+    pending_messages: MEMORY_OF.pendingMessage,
+    indexes: stream.index!.memory,
+    message_ids: stream.ids.memory,
+    schedules: MEMORY_OF.schedule,
+  });
+});
+
+Deno.test("a limit on pending messages leaves 16, and raising it resumes the deliveries", () => {
+  const driver = new StreamDriver();
+  const consumer = driver.named("c");
+  driver.connect();
+  const { inbox } = driver.sub();
+  driver.machine.limitPending(0);
+  driver.publish(30);
+  driver.add(...new Array<string>(30).fill("a.a"));
+  assert.deepEqual([driver.pull(consumer, 99).length, driver.received(inbox).length], [16, 16]);
+  assert.deepEqual(driver.effectsOf(() => driver.machine.limitPending(0)), []);
+  for (const [more, expected] of [[2, 4], [Infinity, 24]] as const) {
+    driver.machine.limitPending(more);
+    driver.settle();
+    assert.equal(driver.received().length, expected);
+  }
 });

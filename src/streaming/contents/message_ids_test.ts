@@ -51,3 +51,31 @@ Deno.test("the oldest ids are evicted beyond the limit", () => {
   for (let sequence = 1; sequence <= IDS_MAX + 5_000; sequence++) ids.add({ id: `${sequence}`, sequence, time: 1 });
   assert.deepEqual([ids.size, ids.find("5000"), ids.find("5001")], [IDS_MAX, undefined, 5_001]);
 });
+
+Deno.test("the memory of ids is returned when they are removed or evicted, and a shared run stays as it was", () => {
+  const ids = new MessageIds();
+  const add = (from: number, to: number) => {
+    for (let sequence = from; sequence <= to; sequence++) ids.add({ id: `${sequence}`, sequence, time: sequence });
+  };
+  add(1, 4_096);
+  const full = ids.memory;
+  assert.ok(full < 4_096 * 42);
+  const [run] = ids.share();
+  ids.remove("4096");
+  ids.add({ id: "new", sequence: 4_096, time: 4_096 });
+  let last = "";
+  run!((bytes, start, end) => last = new TextDecoder().decode(bytes.subarray(start, end)));
+  assert.deepEqual([last, ids.newestTime], ["4096", 4_096]);
+  add(4_097, 4_200);
+  for (let sequence = 4_200; sequence > 4_096; sequence--) ids.remove(`${sequence}`);
+  assert.equal(ids.share().length, 1);
+  add(4_097, 4_100);
+  assert.deepEqual([ids.hasOlder(1), ids.hasOlder(2)], [false, true]);
+  ids.forgetBefore(4_099);
+  assert.deepEqual([ids.size, ids.find("4099"), ids.memory < 2_000], [2, 4_099, true]);
+  ids.forgetBefore(Infinity);
+  assert.deepEqual([ids.memory, ids.hasOlder(Infinity)], [0, false]);
+  const long = "é".repeat(300);
+  for (const [i, id] of [`${long}a`, `${long}b`].entries()) ids.add({ id, sequence: i + 1, time: 0 });
+  assert.equal(ids.find(`${long}a`), 1);
+});

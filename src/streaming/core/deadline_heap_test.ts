@@ -39,3 +39,18 @@ Deno.test("acknowledged messages do not accumulate in the deadline heap", () => 
   assert.ok(heap.size < 2_000, `${heap.size} entries`);
   assert.deepEqual(heap.takeExpired(Number.MAX_VALUE, 10), [0]);
 });
+
+Deno.test("stale entries stay bounded, are dropped 2,048 at a time, and a shift or a clear applies to all", () => {
+  const pending = new Map<number, number>();
+  const heap = new DeadlineHeap(pending);
+  const set = (sequence: number, at: number) => (pending.set(sequence, at), heap.add(sequence, at));
+  for (let at = 1; at <= 5_000; at++) set(0, at);
+  assert.ok(heap.size >= 1_020 && heap.size <= 1_030);
+  heap.clear();
+  for (let sequence = 1; sequence <= 3_000; sequence++) set(sequence, sequence);
+  for (let sequence = 1; sequence < 2_998; sequence++) pending.delete(sequence);
+  assert.deepEqual([heap.next, heap.next], [2_049, 2_998]);
+  pending.forEach((at, sequence) => pending.set(sequence, at + 5));
+  heap.shift(5);
+  assert.deepEqual([heap.takeExpired(3_005, 2), heap.next], [[2_998, 2_999], 3_005]);
+});
