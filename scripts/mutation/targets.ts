@@ -3,7 +3,7 @@
 export interface Target {
   /** Files or folders. Their unit tests run first. */
   readonly sources: readonly string[];
-  /** Further test files or folders, which run if the unit tests pass. */
+  /** Further test files or folders, which run if the unit tests pass. The long ones among them are left out. */
   readonly tests: readonly string[];
 }
 
@@ -11,7 +11,16 @@ const API = "tests/scenarios/jetstream_api";
 const SECURITY = "src/nats/embedded/security";
 
 export const TARGETS: ReadonlyMap<string, Target> = new Map([
-  ["raft", { sources: ["src/raft"], tests: ["tests/scenarios/raft"] }],
+  ["raft", {
+    sources: ["src/raft"],
+    tests: [
+      "tests/scenarios/raft",
+      "tests/simulation/servers",
+      "tests/simulation/hosts",
+      "tests/simulation/edge",
+      "tests/simulation/read_simulation_test.ts",
+    ],
+  }],
   ["store", {
     sources: ["src/store/file"],
     tests: [
@@ -21,12 +30,7 @@ export const TARGETS: ReadonlyMap<string, Target> = new Map([
       "src/server/replica/snapshots/sparse_restore_test.ts",
     ],
   }],
-  ["streaming", {
-    sources: ["src/streaming"],
-    tests: ["consumers", "publishing", "copies/restored_streams_test.ts", "copies/stream_loader_test.ts"].map((each) =>
-      `${API}/${each}`
-    ),
-  }],
+  ["streaming", { sources: ["src/streaming"], tests: ["src/server", API] }],
   ["mirror", {
     sources: ["src/server/jetstream/mirror"],
     tests: [
