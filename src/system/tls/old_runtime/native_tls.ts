@@ -11,15 +11,18 @@ export async function secureNatively(connection: Connection, options: TlsOptions
   if (options.verify === false || !(connection instanceof TcpConnection)) throw needsCurrentRuntime("TLS unverified");
   const action = "TLS handshake error";
   const hostname = options.serverName ?? connection.remote.host;
+  // The TLS stream takes over the socket, after which closing `connection` no longer releases it.
+  let owner: Connection = connection;
   try {
     const stream = await Deno.startTls(connection.native as Deno.TcpConn, {
       hostname,
       ...(options.authorities === undefined ? {} : { caCerts: nativeAuthorities(options.authorities, hostname) }),
     });
+    owner = new TcpConnection(stream, { version: "", cipher: "" });
     await withTimeLimit(stream.handshake(), options.timeout ?? 2_000, action);
-    return new TcpConnection(stream, { version: "", cipher: "" });
+    return owner;
   } catch (cause) {
-    connection.close();
+    void owner.close();
     const feature = missingFeature(cause, options);
     throw networkFailure(action, feature === undefined ? cause : needsCurrentRuntime(feature));
   }

@@ -77,3 +77,13 @@ Deno.test("secureNatively() names what it does not support", () =>
     await assert.rejects(secureNatively(client, clientIdentity), { code: "ENOTSUP", message: /needs Deno 2\.9/ });
     await assert.rejects(secureNatively(client, { verify: false }), { code: "ENOTSUP" });
   }));
+
+Deno.test("secureNatively() closes the connection after a failure", async () => {
+  for (const options of [{ serverName: "not a name" }, { serverName: "localhost" }]) {
+    await pair(async (server, client) => {
+      await server.write(new TextEncoder().encode("-ERR this is not TLS\r\n"));
+      await assert.rejects(secureNatively(client, { ...options, timeout: TEST_TIMEOUT }), { name: "NetworkFailed" });
+      while (await server.read(new Uint8Array(4096)).catch(() => 0) > 0);
+    });
+  }
+});
