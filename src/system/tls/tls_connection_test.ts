@@ -187,3 +187,16 @@ Deno.test("ciphertext is written one part at a time", { ignore }, async () => {
   await Promise.all(writes);
   sides.ends[0].write = write;
 });
+
+Deno.test("a record is read in large parts once it has filled the reader's small buffer", { ignore }, async () => {
+  for (const [size, expected] of [[10, [10, 16_384, 16_384]], [101, [101, 101, 101, 101]]] as const) {
+    await using sides = await pair(true);
+    const [raw, sizes] = [sides.ends[0], [] as number[]];
+    const read = raw.read.bind(raw);
+    raw.read = (into) => (sizes.push(into.length), read(into));
+    raw.most = size === 10 ? 200 : 100;
+    await sides.client.write(new Uint8Array(300));
+    assert.equal(await sides.server.read(new Uint8Array(size)), size);
+    assert.deepEqual(sizes, expected);
+  }
+});

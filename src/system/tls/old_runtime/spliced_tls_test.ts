@@ -15,6 +15,7 @@ const network = systemNetwork();
 /** Returns both ends of a TLS connection. `plain` is the connection under the client's end. */
 async function secured(
   run: (ends: { server: Connection; client: Connection; plain: Connection }) => Promise<void>,
+  wrap = (accepted: Connection) => accepted,
 ): Promise<void> {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 });
   const [accepted, plain] = await Promise.all([
@@ -22,7 +23,7 @@ async function secured(
     network.dial(listener.address, { timeout: TEST_TIMEOUT }),
   ]);
   const [server, client] = await Promise.all([
-    secureBySplicing(accepted!, { ...serverIdentity, timeout: TEST_TIMEOUT }),
+    secureBySplicing(wrap(accepted!), { ...serverIdentity, timeout: TEST_TIMEOUT }),
     secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: TEST_TIMEOUT }),
   ]);
   try {
@@ -151,5 +152,69 @@ Deno.test("spliced TLS: a refusal closes the connection", async () => {
     await assert.rejects(secureBySplicing(raw, options), verify ? /client certificates/ : /TLS handshake error/);
     assert.ok(raw.isClosed);
     if (verify) assert.deepEqual(raw.written, []);
+  }
+});
+
+Deno.test("spliced TLS: the buffer doubles while reads fill it, and shrinks after nine small reads", () => {
+  const counts: number[] = [];
+  const sizes: number[] = [];
+  const small = (reads: number) => Array<number>(reads).fill(1023);
+  /** Each read returns the next of `counts` bytes. */
+  const metered = (raw: Connection): Connection => {
+    const read = raw.read.bind(raw);
+    return Object.assign(raw, {
+      async read(into: Uint8Array) {
+        if (await read(into.subarray(0, 1)) === 0) return 0;
+        if (counts.length > 0) sizes.push(into.length);
+        const count = Math.min(counts.shift() ?? 1, into.length);
+        for (let at = 1; at < count;) at += await read(into.subarray(at, count));
+        return count;
+      },
+    });
+  };
+  return secured(async ({ server, client }) => {
+    counts.push(1024, ...small(8), 1024, ...small(9), ...Array<number>(10).fill(Infinity));
+    const writing = client.write(new Uint8Array(850_000)).catch(() => {});
+    for (const buffer = new Uint8Array(65_536); counts.length > 0;) await server.read(buffer);
+    const growing = [1, 2, 4, 8, 16, 32, 64, 128, 256, 256];
+    assert.deepEqual(sizes.map((size) => size / 1024), [1, ...Array(18).fill(2), ...growing]);
+    await Promise.all([server.close(), writing]);
+  }, metered);
+});
+
+Deno.test("spliced TLS: both sockets of the pair are closed after a refusal and after a close", async () => {
+  const { listenTls, connect } = Deno;
+  const open = new Set<Deno.Conn>();
+  const watched = <T extends Deno.Conn>(socket: T): T => {
+    const close = socket.close.bind(socket);
+    open.add(socket);
+    return Object.assign(socket, { close: () => (open.delete(socket), close()) });
+  };
+  const listener = await network.listen({ host: "127.0.0.1", port: 0 });
+  const [accepted, plain] = await Promise.all([
+    listener.accept(),
+    network.dial(listener.address, { timeout: TEST_TIMEOUT }),
+  ]);
+  listener.close();
+  Deno.connect = ((options: Deno.ConnectOptions) => connect(options).then(watched)) as typeof connect;
+  Deno.listenTls = (options) => {
+    const listener = listenTls(options);
+    const accept = listener.accept.bind(listener);
+    return Object.assign(listener, { accept: () => accept().then(watched) });
+  };
+  try {
+    const options = { ...serverIdentity, timeout: TEST_TIMEOUT };
+    await assert.rejects(secureBySplicing(scriptedConnection([1, 2, 3, 4, 5, 6]), options));
+    assert.equal(open.size, 0);
+    const [server, client] = await Promise.all([
+      secureBySplicing(accepted!, options),
+      secureNatively(plain, { authorities: authority, serverName: "localhost", timeout: TEST_TIMEOUT }),
+    ]);
+    assert.equal(open.size, 2);
+    await server.close();
+    assert.equal(open.size, 0);
+    client.close();
+  } finally {
+    Object.assign(Deno, { listenTls, connect });
   }
 });
