@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { payloadChecksum } from "../wire/mod.ts";
-import { FrameBuffer, FrameReader } from "./frames.ts";
+import { FrameBuffer, FrameReader, framesIn } from "./frames.ts";
 
 Deno.test("frames come out as they went in, however the stream is cut", () => {
   const frames = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 20 });
@@ -63,4 +63,25 @@ Deno.test("a frame larger than the buffer is taken, one larger than any message 
   huge.freeSpace().set([0xff, 0xff, 0xff, 0xff]);
   huge.filled(4);
   assert.throws(() => huge.freeSpace(), /frame of/);
+});
+
+Deno.test("a large send buffer is released after a write that used little of it, and a huge one always", () => {
+  const capacityAfter = (...writes: number[]) => {
+    const buffer = new FrameBuffer();
+    for (const size of writes) {
+      buffer.add([new Uint8Array(size - 4)]);
+      buffer.clear();
+    }
+    return buffer.view().buffer.byteLength;
+  };
+  const [small, kept, reused] = [2 ** 16, 2 ** 20, 2 ** 22];
+  assert.deepEqual([capacityAfter(small), capacityAfter(small + 1)], [small, 2 * small]);
+  assert.deepEqual([capacityAfter(kept, 4), capacityAfter(kept + 1, small)], [kept, small]);
+  assert.deepEqual([capacityAfter(reused, small + 1), capacityAfter(reused + 1)], [reused, small]);
+});
+
+Deno.test("a record holds whole frames only", () => {
+  const frames = (...bytes: number[]) => Array.from(framesIn(Uint8Array.from(bytes)), (frame) => [...frame]);
+  assert.deepEqual(frames(1, 0, 0, 0, 7, 0, 0, 0, 0), [[7], []]);
+  for (const cut of [[2, 0, 0, 0, 7], [0, 0, 0]]) assert.throws(() => frames(...cut), /frame cut off/);
 });

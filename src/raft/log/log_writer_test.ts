@@ -128,3 +128,73 @@ Deno.test("a slow disk is synced in the background until it is fast again", asyn
   await blocked(20);
   assert.equal(await blocked(100), 0, "none while it is very slow");
 });
+
+function faultySetUp() {
+  const [files, clock, events] = [new MemoryFiles(), new DiskClock(), [] as string[]];
+  files.makeDirectory("/raft");
+  const wal = new Wal(files, "/raft/log", { identity: new Uint8Array(16) });
+  const writer = new LogWriter(wal, new HardStateFile(files, "/raft/vote"), clock, true, {
+    stored: (ticket) => events.push(`stored ${ticket}`),
+    disk: (state) => events.push(state),
+    slow: (took) => events.push(`took ${took}`),
+    failed: () => events.push("failed"),
+  });
+  const write = (index: number) => {
+    const entries = [operations(index)];
+    writer.write({ ticket: index, hardState: undefined, restartLogAt: undefined, entries, cutThrough: 0 });
+  };
+  write(1);
+  return { files, clock, events, wal, writer, write };
+}
+
+Deno.test("an fsync of more than 300 ms marks the disk as slow until a faster one", async () => {
+  const { files, clock, events, writer, write } = faultySetUp();
+  files.onCall = ({ kind }) => void (kind === "sync" && clock.synced());
+  for (const [i, takes] of [300, 301, 300].entries()) {
+    clock.syncTakes = takes;
+    write(i + 2);
+    writer.sync(true);
+    await clock.settle();
+  }
+  assert.deepEqual(events, ["stored 2", "took 301", "slow", "stored 3", "ok", "stored 4"]);
+});
+
+Deno.test("writes wait in order on a full disk, and no later commit is recorded meanwhile", async () => {
+  const { files, clock, events, wal, writer, write } = faultySetUp();
+  assert.equal(writer.writtenThrough, Infinity);
+  files.onCall = ({ kind }) => kind === "write" ? { code: "full" } : undefined;
+  write(2);
+  files.onCall = undefined;
+  write(3);
+  writer.maintain(3);
+  assert.deepEqual([events, writer.writtenThrough, wal.commitHint, clock.nextAt], [["full"], 1, 1, 250]);
+  await clock.advance(250);
+  assert.deepEqual([events, wal.lastIndex], [["full", "ok", "stored 3"], 3]);
+});
+
+Deno.test("a failed write or fsync is reported once and ends all writing", async () => {
+  for (const [failing, blocking] of [["write", true], ["sync", true], ["sync", false]] as const) {
+    const { files, clock, events, wal, writer, write } = faultySetUp();
+    files.onCall = ({ kind }) => kind === failing ? { code: "other" } : undefined;
+    write(2);
+    writer.sync(blocking);
+    await clock.settle();
+    files.onCall = undefined;
+    write(3);
+    writer.sync(true);
+    writer.finish();
+    assert.deepEqual([events, wal.lastIndex], [["failed"], failing === "write" ? 1 : 2]);
+  }
+});
+
+Deno.test("a finished writer has synced its entries, an abandoned one has not, and neither writes again", () => {
+  for (const end of ["finish", "abandon"] as const) {
+    const { files, clock, wal, writer, write } = faultySetUp();
+    files.onCall = ({ kind }) => kind === "write" ? { code: "full" } : undefined;
+    write(2);
+    files.onCall = undefined;
+    writer[end]();
+    write(3);
+    assert.deepEqual([wal.unsynced, wal.lastIndex, clock.nextAt], [end === "abandon", 1, undefined]);
+  }
+});

@@ -83,3 +83,81 @@ Deno.test("a receiver that has missed the addressing drops frames until the next
     assert.deepEqual([pair.dropped, pair.received], [1, [...before, goodbye, rebound, rebound]]);
   }
 });
+
+/** A transport without links, whose messages the test delivers. */
+function onNats(nodeId: string, boot: string, maxPayload = 8192) {
+  const handlers = new Set<Handler>();
+  const node = { sent: [] as Uint8Array[], lanes: "", events: [] as string[], reconnect() {} };
+  const bus = {
+    maxPayload,
+    onConnection: (listener: () => void) => node.reconnect = listener,
+    onBatchEnd() {},
+    subscribe: (
+      _: string,
+      handler: Handler,
+    ) => (handlers.add(handler), { unsubscribe: () => handlers.delete(handler) }),
+    publish: (subject: Uint8Array, bytes: Uint8Array) => {
+      node.lanes += String.fromCharCode(subject.at(-1)!);
+      return node.sent.push(bytes.slice()) > 0;
+    },
+  } as unknown as MessageBus;
+  const transport = new Transport({
+    ...{ clusterId: "test", nodeId, boot: boot.repeat(16), control: bus, bulk: bus, silence: 100 },
+    clock: { now: () => 0 } as Clock,
+    events: {
+      message: ({ kind }) => node.events.push(kind),
+      dropped: (reason) => node.events.push(reason),
+      readFrame() {},
+      batchEnded() {},
+    },
+  });
+  return Object.assign(node, {
+    transport,
+    handlers,
+    send: (message: Message) => (transport.send(message), node.sent.splice(0)),
+    take(buffers: Uint8Array[]): string[] {
+      const [handler] = handlers;
+      for (const buffer of buffers) handler!({ buffer, payloadStart: 0, payloadEnd: buffer.length } as Inbound);
+      return node.events.splice(0);
+    },
+  });
+}
+
+function append(size: number): Message {
+  const entries = [{ kind: "facts", index: 1, term: 1, payload: new Uint8Array(size) }] as const;
+  return { ...header, kind: "append", sequence: 1, prevIndex: 0, prevTerm: 0, commit: 0, comparison: 0, entries };
+}
+
+Deno.test("a message is cut to the smaller payload limit of the two nodes, less a kibibyte", () => {
+  const [a, b] = [onNats("a", "a", 16_384), onNats("b", "b")];
+  assert.equal(a.send(append(10_000)).length, 1);
+  a.take(b.send({ ...goodbye, from: "b", to: "a" }));
+  const fitting = 7168 - (a.send(append(7000))[0]!.length - 7000);
+  assert.deepEqual([a.send(append(fitting)).length, a.send(append(fitting + 1)).length], [1, 2]);
+  assert.deepEqual([a.lanes, b.lanes], ["ddddd", "c"]);
+});
+
+Deno.test("the chunks of two messages are not joined, nor those across a reconnection", () => {
+  const [a, b] = [onNats("a", "a"), onNats("b", "b")];
+  const [first, second] = [a.send(append(10_000)), a.send(append(10_000))];
+  assert.deepEqual(b.take([first[0]!, second[1]!]), []);
+  assert.deepEqual([b.take([first[0]!]), b.transport.unfinishedBytes], [[], 6656]);
+  b.reconnect();
+  assert.deepEqual([b.take([first[1]!]), b.take(second)], [[], ["append"]]);
+});
+
+Deno.test("a node takes only what is meant for it, and nothing once it is closed", () => {
+  const [a, b, restarted] = [onNats("a", "a"), onNats("b", "b"), onNats("b", "c")];
+  assert.deepEqual(b.take([new Uint8Array(0), ...a.send({ ...goodbye, from: "b" })]), []);
+  assert.deepEqual(b.take(a.send({ ...goodbye, to: "c" })), ['message for node "c"']);
+  assert.deepEqual(restarted.take(a.send(reply)), ["append reply"]);
+  a.take(b.send({ ...goodbye, from: "b", to: "a" }));
+  const both = [...a.send(reply), ...a.send(goodbye)];
+  assert.deepEqual(restarted.take(both), ["reply to an earlier start of this node", "goodbye"]);
+  const link = { nodeId: "a", incarnation: "1", boot: "" };
+  b.transport.receive(new Uint8Array(24), link);
+  assert.match(b.events.splice(0).join(), /^checksum of a read frame/);
+  b.transport.close();
+  b.transport.receive(both[1]!, link);
+  assert.deepEqual([b.events, b.send(goodbye), b.handlers.size], [[], [], 0]);
+});

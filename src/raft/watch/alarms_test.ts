@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { presence, scriptedDiscovery } from "../../../tests/support/raft/presences.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
+import { foundersMembership } from "../core/mod.ts";
+import { Alarms } from "./alarms.ts";
+
+/** The alarms of node a, in a cluster of a, b and c. */
+function setUp(leader: string, peers: object[] = []) {
+  const clock = new VirtualClock();
+  const membership = { membership: foundersMembership(["a", "b", "c"]) };
+  const raft = { leader, distrustsLog: false, status: () => ({ leader, peers, membership }) };
+  const troubles = { failure: "", warnings: [] as string[], settings: undefined as object | undefined };
+  const [discovery, skews] = [scriptedDiscovery(clock), [] as string[]];
+  const alarms = new Alarms({
+    ...{ clock, discovery, nodeId: "a", node: { raft }, replica: { troubles }, losses: [] },
+    ...{ divergence: { different: [] }, membershipWatch: {}, clocks: { skewsFrom: () => skews } },
+  } as never);
+  const hear = (id: string, findings: unknown) => alarms.heard(presence(id, { findings: JSON.stringify(findings) }));
+  return { clock, raft, troubles, discovery, skews, alarms, hear };
+}
+
+Deno.test("a leader announces its own findings and the members' recent ones", async () => {
+  const peers = [{ id: "b", disk: "low", silentTicks: 500 }, { id: "c", disk: "slow", silentTicks: 501 }];
+  const { clock, troubles, skews, alarms, hear } = setUp("a", peers);
+  troubles.failure = "stuck";
+  skews.push("skew");
+  hear("b", { alarms: ["of b", "skew"], failure: "other" });
+  const own = [
+    'the disk of node "b" is almost full',
+    'node "c" has been silent for 5 s',
+    'the disk of node "c" is slow',
+    "skew",
+  ];
+  await clock.advance(5000);
+  const expected = { alarms: [...own, "of b"], failure: "stuck", silent: [["c", 5]] };
+  assert.deepEqual(JSON.parse(alarms.told), { ...expected, asked: 0, completed: 0, unheard: [] });
+  await clock.advance(1);
+  assert.deepEqual(alarms.present.alarms, own);
+  await clock.advance(498);
+  assert.match(alarms.told, /of b/);
+  await clock.advance(1);
+  assert.doesNotMatch(alarms.told, /of b/);
+});
+
+Deno.test("a follower shows the leader's findings, and reports only its own", async () => {
+  const { clock, raft, troubles, discovery, skews, alarms, hear } = setUp("b");
+  skews.push("skew");
+  troubles.failure = "own";
+  hear("b", { alarms: ["of b"], failure: "stuck", silent: [["c", 9]] });
+  assert.deepEqual([alarms.told, discovery.surveys], ["", []]);
+  assert.deepEqual(alarms.present, { alarms: ["of b"], failure: "stuck", silent: [["c", 9]] });
+  for (const malformed of [null, { alarms: 1, failure: 2, silent: 3 }]) {
+    hear("b", malformed);
+    assert.deepEqual(alarms.present, { alarms: [], failure: "", silent: [] });
+  }
+  for (let i = 0; i < 4; i++) await (hear("b", {}), clock.advance(1500));
+  raft.distrustsLog = true;
+  troubles.warnings = Array.from({ length: 50 }, (_, i) => `${i}`);
+  assert.deepEqual(JSON.parse(alarms.told).alarms, [
+    'node "a" cannot reach node "c", although the leader can',
+    'node "a" does not vote: its log may lack what it acknowledged',
+    ...troubles.warnings.slice(0, 48),
+  ]);
+  const leaderless = setUp("").alarms;
+  assert.deepEqual([leaderless.present.alarms, leaderless.told], [["no leader"], ""]);
+});
+
+Deno.test("the leader groups the members by the settings in which they differ, the largest group first", () => {
+  for (const leader of ["a", "b"]) {
+    const { troubles, alarms, hear } = setUp(leader);
+    troubles.settings = { same: "1", limits: "1" };
+    hear("b", { settings: { same: "1", limits: "2" } });
+    hear("c", { settings: { limits: "2" } });
+    assert.deepEqual(alarms.differences, leader === "a" ? [{ setting: "limits", groups: [["b", "c"], ["a"]] }] : []);
+  }
+});
