@@ -43,3 +43,11 @@ Deno.test("every node reports the problems that the leader has found or was told
     assert.deepEqual(members.filter(({ silent }) => silent !== undefined).map(({ id }) => id), [gone!.name]);
   }
 });
+
+Deno.test("a node learns the other members' reports on their clocks", async () => {
+  const cluster = new TestCluster(3);
+  const nodes = cluster.trio();
+  await cluster.untilLeader();
+  await cluster.clock.advance(11_000);
+  assert.deepEqual(nodes.map(({ journal }) => journal.timeReports?.length), [2, 2, 2]);
+});

@@ -152,3 +152,40 @@ Deno.test("a record that was changed on its way ends an encrypted link", async (
   assert.equal(fixture.a.links.send("b", [bytes("the next one")]), false);
   assert.equal(fixture.b.log.count(/^ERR direct link from node "a" closed: .{5}/), 1, fixture.b.log.lines.join("\n"));
 });
+
+Deno.test("a peer is forgotten when a new process of it makes no offer", async () => {
+  const fixture = new Fixture();
+  const { a, b } = fixture;
+  await fixture.meet();
+  a.links.heard({ ...b.offering, link: new Uint8Array(0) });
+  assert.equal(a.links.processAt("b")?.boot, b.boot);
+  a.links.heard({ ...b.offering, boot: "00000000000000cc", link: new Uint8Array(0) });
+  assert.deepEqual([a.links.processAt("b"), a.links.send("b", []), a.links.silence("b")], [undefined, false, 0]);
+  await fixture.clock.advance(100);
+  assert.equal(b.links.processAt("a"), undefined);
+});
+
+Deno.test("an unreachable peer is dialled with growing pauses, and at once when it returns after three seconds", async () => {
+  const dialledAt: number[] = [];
+  const clock = new VirtualClock();
+  const { b } = new Fixture();
+  const network = {
+    listen: () => Promise.reject(new Error("in use")),
+    dial: () => (dialledAt.push(clock.now()), Promise.reject(new Error("refused"))),
+  };
+  const { a } = new Fixture({ clock, network: network as never });
+  const link = LinkOffer.encode({ ...LinkOffer.decode(b.links.offer), hosts: "10.0.0.1", port: 1 });
+  const hearAfter = async (time: number) => {
+    await clock.advance(time);
+    a.links.heard({ ...b.offering, link });
+    await clock.settle();
+  };
+  for (const time of [0, 2999, 2999, 2999]) await hearAfter(time);
+  assert.deepEqual(dialledAt.splice(0), [0, 500, 1000, 1500, 2500, 4500, 8000]);
+  await hearAfter(3000);
+  assert.deepEqual(dialledAt, [11_997]);
+  assert.deepEqual(a.log.lines, ["WRN no direct links from other nodes to this one, they use NATS: 0.0.0.0:0: in use"]);
+  a.links.close();
+  await hearAfter(0);
+  assert.equal(clock.nextAt, undefined);
+});

@@ -10,7 +10,7 @@ import type { Outcome } from "../../protocol/operations/outcomes.ts";
 import type { Awaitable } from "../../protocol/units.ts";
 import { EntryApplier } from "./entry_applier.ts";
 import type { Entry } from "../core/mod.ts";
-import { Proposals } from "./proposals.ts";
+import { PendingCommit, Proposals } from "./proposals.ts";
 
 const NOBODY = { index: 0, membership: { members: [] } };
 
@@ -23,6 +23,21 @@ function messages(index: number): Entry {
   const nothing = { count: 0, bytes: new Uint8Array(0), bounds: new Int32Array(0) };
   const payload = encodeOperations([{ kind: "publish", channel: "foo", time: 1n, messages: nothing }]);
   return { kind: "operations", index, term: 1, payload };
+}
+
+/** Returns the last index of each run. The entries begin at `first`, and have these messages and this size each. */
+async function runsOf(first: number, entries: number, count: number, size: number): Promise<number[]> {
+  const [clock, proposals, ends] = [new VirtualClock(), new Proposals(), [] as number[]];
+  const events = { applied: ({ index }: Entry) => ends.push(index), failed: assert.ifError };
+  const applier = new EntryApplier({ apply: () => [] } as never, proposals, clock, NOBODY, events as never);
+  const payload = new Uint8Array(size - 32);
+  for (let index = first; index < first + entries; index++) {
+    proposals.add(index, 1, [{ kind: "publish", messages: { count } } as Operation], new PendingCommit(1));
+    applier.push([{ kind: "operations", index, term: 1, payload }]);
+  }
+  applier.release();
+  await clock.advance(100);
+  return ends;
 }
 
 /** A replica that applies slowly. */
@@ -131,4 +146,25 @@ testInOwnProcess(import.meta.url, "applied entries are released although the que
   const retained = await countRetained(payloads);
   assert.ok(retained <= 10, `${retained} entries are retained`);
   applier.stop();
+});
+
+Deno.test("publishes share a flush up to 256 messages, a mebibyte, or an index at which digests are compared", async () => {
+  assert.deepEqual([await runsOf(1, 5, 128, 32), await runsOf(1, 5, 127, 32)], [[2, 4, 5], [3, 5]]);
+  assert.deepEqual([await runsOf(1, 5, 1, 2 ** 19), await runsOf(1, 5, 1, 2 ** 19 - 1)], [[2, 4, 5], [3, 5]]);
+  assert.deepEqual(await runsOf(255, 4, 1, 32), [256, 258]);
+});
+
+Deno.test("a follower does not batch a change of the members, or entries that a read waits for", async () => {
+  const { applier, applied } = applyingOf(new ListReplica());
+  assert.equal(applier.idleAt, undefined);
+  applier.release();
+  applier.enqueue([entry(1), { kind: "membership", index: 2, term: 1, membership: NOBODY.membership }]);
+  assert.deepEqual([applied, applier.idleAt, applier.membership.index], [[1, 2], 2, 2]);
+  const [third, never] = [applier.reached(3), applier.reached(9)];
+  applier.enqueue([entry(3)]);
+  await third;
+  applier.stop();
+  await Promise.all([never, applier.reached(9)]);
+  applier.push([entry(4)]);
+  assert.deepEqual([applied, applier.idleAt], [[1, 2, 3], undefined]);
 });
