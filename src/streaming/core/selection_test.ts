@@ -72,3 +72,34 @@ Deno.test("a long backlog is counted in steps, while the stream changes", () => 
   assert.equal(selection.countAfter(4), 149_999);
   assert.deepEqual([...selection.countInSteps(4)], []);
 });
+
+Deno.test("a selection follows batches of changes, also one that adds nothing and one that reuses a sequence", () => {
+  const index = new SubjectIndex();
+  const selection = new Selection(index, ["a.*"], 0);
+  const add = (sequence: number, subject: string) => index.add(sequence, subject, 1);
+  add(1, "a.b");
+  assert.equal(selection.countAfter(1), 0);
+  index.remove(1);
+  selection.changed([], [1]);
+  for (const [i, subject] of ["b", "b", "a.b"].entries()) add(i + 2, subject);
+  selection.changed([4], []);
+  assert.deepEqual([selection.takesBatches, selection.after(1, 9)], [true, [4]]);
+  index.removeAll([4, 3]);
+  selection.changed([], [4]);
+  add(3, "a.b");
+  selection.changed([3], []);
+  assert.deepEqual([selection.after(1, 9), selection.between(0, 3), selection.between(3, 3)], [[3], [3], []]);
+});
+
+Deno.test("a selection takes no batches while it has last values to deliver", () => {
+  const index = new SubjectIndex();
+  for (const [i, subject] of ["a", "a", "b"].entries()) index.add(i + 1, subject, 1);
+  const selection = new Selection(index, ["a"], 3);
+  assert.equal(selection.takesBatches, true);
+  assert.deepEqual([1, 2, 3].map((after) => (selection.countAfter(after), selection.takesBatches)), [
+    false,
+    true,
+    true,
+  ]);
+  assert.deepEqual([1, 2, 3].map((each) => selection.takes(each, index.subjectAt(each)!)), [false, true, false]);
+});

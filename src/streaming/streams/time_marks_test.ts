@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
-import { Ages } from "../../protocol/elapsed_time.ts";
-import { MARKS_MAX, recoverTimeMarks, timeMarkRecords } from "./time_marks.ts";
+import { StreamDriver } from "../../../tests/support/machine/stream_driver.ts";
+import { Ages, MARK_KEY_PREFIX } from "../../protocol/elapsed_time.ts";
+import { MARKS_MAX, needsMark, recoverTimeMarks, timeMarkRecords } from "./time_marks.ts";
 
 function marking() {
   const driver = new MachineDriver();
@@ -58,4 +59,29 @@ Deno.test("the record and the marks are in snapshots, and the marks in a standal
   recoverTimeMarks(other.channel(), timeMarkRecords(driver.channel()));
   assert.deepEqual(other.channel().timeMarks, driver.channel().timeMarks);
   assert.equal(driver.commit({ kind: "set time", record: "?" }).kind, "refused");
+});
+
+Deno.test("an indexed stream drops a mark without messages once it is outside the duplicate window", () => {
+  for (const [now, expected] of [[103n, [2, 3, 5]], [102n, [2, 3, 4, 5]]] as const) {
+    const driver = new StreamDriver({ duplicate_window: 100_000_000 });
+    const mark = (offset: bigint, millis: bigint) =>
+      driver.change({ kind: "mark time", offset, at: millis * 1_000_000n, closes: false });
+    driver.add("a.x");
+    for (const offset of [1n, 2n, 3n]) mark(offset, offset), driver.add("a.x");
+    driver.change({ kind: "remove messages", removed: [2, 2], exhausted: [] });
+    mark(4n, 3n);
+    driver.change({ kind: "remove messages", removed: [4, 4], exhausted: [] });
+    mark(5n, now);
+    assert.deepEqual(driver.own.timeMarks.map(({ first }) => first), expected);
+    assert.deepEqual([...driver.records].filter(([key]) => key.startsWith(MARK_KEY_PREFIX)).length, expected.length);
+  }
+});
+
+Deno.test("the first mark of an unused channel covers all sequences", () => {
+  const driver = new StreamDriver();
+  driver.change({ kind: "mark time", offset: 1n, at: 1n, closes: false });
+  assert.deepEqual(driver.own.timeMarks, [{ first: 0, offset: 1n, at: 1n }]);
+  const needs = (first: number, since: bigint) =>
+    needsMark({ timeMarks: [{ first, offset: 0n, at: 5n }], last: 3 }, 0n, since);
+  assert.deepEqual([needs(4, 5n), needs(5, 5n), needs(4, 6n)], [false, true, true]);
 });
