@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { StreamDriver } from "../../tests/support/machine/stream_driver.ts";
 import { DEFAULT_LIMITS } from "../protocol/limits.ts";
 import { decodeOperations, encodeOperations } from "../protocol/operations/operation_codec.ts";
 import type { Operation } from "../protocol/operations/operations.ts";
+import { DIGEST_SCHEME } from "./digest.ts";
 import { Machine } from "./machine.ts";
 
 const settings = { heartbeatInterval: 1000, heartbeatTimeout: 1000, heartbeatFailCount: 3 };
@@ -78,4 +80,16 @@ Deno.test("an unknown digest stays unknown until a committed set limits recomput
   assert.equal(after([limits], unknown).state.digest, known.state.digest);
   const other = after([connect, create, publish([10], 0), limits]);
   assert.notEqual(other.state.digest, known.state.digest);
+});
+
+Deno.test("the digest of a history changes only with its scheme, because nodes of different releases compare it", () => {
+  const driver = new StreamDriver({ retention: "interest" }, { clustered: true });
+  const digests: number[] = [];
+  const note = (..._: unknown[]) => digests.push(driver.machine.state.digest);
+  const [{ sub }] = [driver.named("c"), driver.named("d")];
+  note(driver.connect(), driver.connect(), driver.sub(), driver.add("a.x", "a.y", "a.z"));
+  note(driver.change({ kind: "commit acks", subscriptionId: sub.id, acknowledged: [3, 3], exhausted: [1, 1] }));
+  note(driver.change({ kind: "mark time", offset: 5n, at: 1n, closes: true }));
+  note(driver.limitDeliveries({}));
+  assert.deepEqual([DIGEST_SCHEME, digests], [1, [1735843619, 89818787, 2986556289, 807771086]]);
 });

@@ -103,3 +103,22 @@ Deno.test("a reset in place covers every leader-only field", () => {
   assert.ok(dispatch.undeliverable.delete(1), "followers keep these too");
   assert.deepEqual([dispatch, dispatch.deadlines.size], [new DispatchState(pending), 0]);
 });
+
+Deno.test("stepping down and a promotion each forget the heartbeats, holds and deadlines of the past", () => {
+  for (const change of ["follow", "lead"] as const) {
+    const driver = new MachineDriver();
+    driver.connect();
+    const [durable, member] = [driver.sub({ durable: "d" }), driver.sub({ group: "g" })];
+    driver.publish();
+    driver.close(durable);
+    if (change === "lead") driver.follow();
+    const [client, channel, group] = [driver.machine.state.clients.get("me")!, driver.channel(), member.group!];
+    Object.assign(client, { missedHeartbeats: 1, awaitingHeartbeat: true });
+    channel.deleting = group.onHold = member.suspect = true;
+    group.redeliveries.set(1, 1);
+    driver[change]();
+    const flags = [client.awaitingHeartbeat, channel.deleting, group.onHold, member.suspect];
+    assert.deepEqual([flags, client.missedHeartbeats, group.redeliveries.size], [Array(4).fill(false), 0, 0]);
+    if (change === "lead") assert.deepEqual([...durable.pending], [[1, 0]]);
+  }
+});

@@ -329,3 +329,17 @@ Deno.test("the next leader redelivers what a resume in steps has left", () => {
   driver.advance(1_000);
   assert.equal(new Set(driver.deliveries.map(({ sequence }) => sequence)).size, 1_101);
 });
+
+Deno.test("a resume also sends the unsent messages that the member has taken over, and only once", () => {
+  const driver = connected();
+  const options = { durable: "d", group: "g", ackWait: 1_000 };
+  const first = driver.sub(options);
+  driver.publish();
+  driver.close(first);
+  const resumed = driver.sub({ ...options, start: false });
+  resumed.unsent.add(1);
+  driver.received();
+  driver.machine.started(resumed, driver.now);
+  driver.advance(1_000);
+  assert.deepEqual(driver.received(), ["1#1", "1#2"]);
+});
