@@ -137,6 +137,32 @@ for (const isDirect of [true, false]) {
     assert.equal(await sides.server.read(new Uint8Array(100)), 5);
   });
 
+  Deno.test(`${way}: a write waits for its ciphertext, and reports the failure of that`, { ignore }, async () => {
+    await using sides = await pair(isDirect);
+    const [sent, write] = [Promise.withResolvers<void>(), sides.ends[0].write];
+    sides.ends[0].write = () => sent.promise;
+    const results = [1, 2].map((size) => sides.server.write(new Uint8Array(size)).catch(String));
+    await afterDeferredWork();
+    sent.reject(new Error("gone"));
+    assert.deepEqual(await Promise.all(results), Array(2).fill("NetworkFailed: cannot write: gone"));
+    sides.ends[0].write = write;
+  });
+
+  Deno.test(`${way}: a reader's buffer is left alone after its read`, { ignore }, async () => {
+    for (const size of [100, 2]) {
+      await using sides = await pair(isDirect);
+      const buffer = new Uint8Array(size);
+      await sides.client.write(Uint8Array.of(1, 1, 1));
+      for (let count = 0; count < 3;) count += await sides.server.read(buffer);
+      const before = buffer.slice();
+      sides.ends[1].write = async (bytes) => void sides.server.encrypted.push(bytes.slice());
+      await sides.client.write(Uint8Array.of(2));
+      await afterDeferredWork();
+      assert.deepEqual(buffer, before);
+      assert.deepEqual([await sides.server.read(buffer), buffer[0]], [1, 2]);
+    }
+  });
+
   Deno.test(`${way}: a close discards the unread input, and closes the connection`, { ignore }, async () => {
     await using sides = await pair(isDirect);
     await sides.client.write(new Uint8Array(1_000));

@@ -18,6 +18,8 @@ import {
   usurpedIdentity,
   version1Identity,
 } from "../../../tests/support/certificates.ts";
+import { timersLeftBy } from "../../../tests/support/timers_left.ts";
+import { scriptedConnection } from "../../../tests/support/virtual/scripted_connection.ts";
 import {
   type Connection,
   GoneBeforeHandshake,
@@ -455,4 +457,25 @@ Deno.test("a session that the port would refuse is not resumed", { ignore }, asy
   assert.equal(await connect(trusting), "TLSv1.3");
   assert.match(await connect(changed), /^TLS handshake error: no authority/);
   listener.close();
+});
+
+Deno.test("a client that leaves before its handshake gets no alert, and is closed", { ignore }, async () => {
+  const raw = scriptedConnection();
+  await assert.rejects(network.secureServer(raw, { ...serverIdentity, verify: true }), GoneBeforeHandshake);
+  assert.deepEqual([raw.written, raw.isClosed], [[], true]);
+});
+
+Deno.test("a refused client is closed whether it leaves or stays, and no timer is left", { ignore }, async () => {
+  for (const leaves of [true, false]) {
+    const { listener, server, client } = await accepted();
+    const refuse = () =>
+      Promise.all([
+        assert.rejects(network.secureServer(server, { ...serverIdentity, verify: true, timeout: TEST_TIMEOUT })),
+        network.secureClient(client, { ...trusting, timeout: TEST_TIMEOUT }).then(() => leaves && client.close()),
+      ]);
+    assert.deepEqual(await timersLeftBy(refuse), []);
+    await assert.rejects(server.write(new Uint8Array(1)));
+    client.close();
+    listener.close();
+  }
 });

@@ -87,3 +87,15 @@ Deno.test("secureNatively() closes the connection after a failure", async () => 
     });
   }
 });
+
+Deno.test("secureNatively() names the newer runtime for an unknown issuer only if a key is trusted", async () => {
+  for (const trustedKeys of [[], ["digest"]]) {
+    await pair(async (plainServer, plainClient) => {
+      const server = network.secureServer(plainServer, { ...serverIdentity, timeout: TEST_TIMEOUT }).catch(() => {});
+      const message = trustedKeys.length === 0 ? /UnknownIssuer/ : /without -tls_client_cacert needs Deno 2\.9/;
+      const options = { trustedKeys, serverName: "localhost", timeout: TEST_TIMEOUT };
+      await assert.rejects(secureNatively(plainClient, options), { message });
+      await (await server)?.close();
+    });
+  }
+});

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import tls from "node:tls";
 import { authority, serverIdentity } from "../../../../tests/support/certificates.ts";
+import { timersLeftBy } from "../../../../tests/support/timers_left.ts";
 import { scriptedConnection } from "../../../../tests/support/virtual/scripted_connection.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isCurrentRuntime } from "../../runtime_version.ts";
@@ -218,3 +219,47 @@ Deno.test("spliced TLS: both sockets of the pair are closed after a refusal and 
     Object.assign(Deno, { listenTls, connect });
   }
 });
+
+Deno.test("spliced TLS: input that ends without close_notify ends the reads, and the output if it must", async () => {
+  const { connect } = Deno;
+  for (const canHalfClose of [true, false]) {
+    const inputEnd = Promise.withResolvers<number>();
+    const ending = (raw: Connection) => {
+      const read = raw.read.bind(raw);
+      return Object.assign(raw, { read: (into: Uint8Array) => Promise.race([read(into), inputEnd.promise]) });
+    };
+    const closeWrite = () => Promise.reject(new Error("not connected"));
+    Deno.connect = (async (options: Deno.ConnectOptions) =>
+      Object.assign(await connect(options), canHalfClose ? {} : { closeWrite })) as typeof connect;
+    await secured(async ({ server, client }) => {
+      inputEnd.resolve(0);
+      assert.equal(
+        await server.read(new Uint8Array(1)).catch(() =>
+          0
+        ),
+        0,
+      );
+      await server.write(new Uint8Array(3)).catch(() => {});
+      assert.equal(await client.read(new Uint8Array(9)).catch(() => 0), canHalfClose ? 3 : 0);
+    }, ending).finally(() => Deno.connect = connect);
+  }
+});
+
+Deno.test("spliced TLS: input is still read after the output has failed", () => {
+  let isGone = false;
+  const failing = (raw: Connection) => {
+    const write = raw.write.bind(raw);
+    return Object.assign(raw, { write: (bytes: Uint8Array) => isGone ? Promise.reject(new Error()) : write(bytes) });
+  };
+  return secured(async ({ server, client }) => {
+    isGone = true;
+    for (const size of [1, 2, 3]) {
+      await server.write(new Uint8Array(1));
+      await client.write(new Uint8Array(size));
+      assert.equal(await server.read(new Uint8Array(9)), size);
+    }
+  }, failing);
+});
+
+Deno.test("spliced TLS: a close leaves no timer", () =>
+  secured(async ({ server }) => assert.deepEqual(await timersLeftBy(() => server.close()), [])));
