@@ -149,14 +149,6 @@ export class Slice implements Extent {
     this.end += HEADER_SIZE + size;
   }
 
-  /** Resets the slice to empty. */
-  forget(): void {
-    Object.assign(this, EMPTY_EXTENT);
-    this.first = this.liveCount = this.liveBytes = 0;
-    this.firstTime = 0n;
-    this.probes.clear();
-  }
-
   /** Marks the current contents as flushed. */
   recovered(): void {
     this.created = true;

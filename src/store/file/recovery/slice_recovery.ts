@@ -50,9 +50,8 @@ export function recoverSlice(
         `Error with index file "${index.path}": ${problem}. Truncating and recovering from data file`,
       );
       index.truncate(VERSION_SIZE);
-      slice.forget();
     }
-    if (slice.records === 0) corrupt.push(...rebuild(slice, context));
+    if (problem !== undefined || slice.records === 0) corrupt.push(...rebuild(slice, context));
     slice.physicalEnd = slice.data.file.size();
     slice.recovered();
     slice.data.unsynced = slice.index.unsynced = context.unclean;
