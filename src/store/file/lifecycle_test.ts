@@ -13,7 +13,7 @@ import {
 import { Place } from "../../../tests/support/store/store_place.ts";
 import { whatStays } from "./channel_folder.ts";
 import { IEEE } from "./format/mod.ts";
-import { hasWriteAheadLog, inspectNode } from "./inspect.ts";
+import { hasWriteAheadLog, inspectNode, inspectServer, listChannels } from "./inspect.ts";
 
 async function used(place: Place, options = {}) {
   const { store, foo } = await place.withChannel(options);
@@ -181,4 +181,16 @@ Deno.test("a cluster node reports each unusable file, and rebuilds it or sets it
     assert.equal(place.names().includes("server.dat.damaged"), path === "server.dat");
     assert.deepEqual((await start(place.open(options))).damages, []);
   }
+});
+
+Deno.test("an inspection lists the channels, and reports what it cannot open", async () => {
+  const place = new Place();
+  const { store } = await place.withChannel();
+  await store.close();
+  const problems: string[] = [];
+  const onCorruption = ({ file }: { file: string }) => void problems.push(file);
+  const inspection = { files: place.files, directory: "/data", onCorruption };
+  place.fail(/server.dat/, "denied");
+  assert.deepEqual([listChannels(inspection), inspectServer(inspection)], [["foo"], undefined]);
+  assert.deepEqual(problems, ["/data/server.dat"]);
 });

@@ -167,3 +167,67 @@ Deno.test("metadata is written only if it changes, and compacted above 64 KiB if
   log.release();
   assert.deepEqual([log.unsynced, context.writer.dirty.subscriptions], [false, 0]);
 });
+
+Deno.test("each kind of record alone makes the next flush durable", async () => {
+  const { place, subscriptions: log } = fixture();
+  place.files.settle();
+  const changes = [
+    () => log.create(subscriptionOf(1)),
+    () => log.update(subscriptionOf(1)),
+    () => log.addPending(1, 1),
+    () => log.acknowledge(1, 1),
+    () => log.delete(1),
+  ];
+  for (const change of changes) {
+    const before = place.files.durableBytes(log.handle.path).length;
+    change();
+    await log.flush();
+    assert.ok(place.files.durableBytes(log.handle.path).length > before, String(change));
+  }
+});
+
+Deno.test("records that arrive during a flush are written once, by the next one", async () => {
+  const { place, context } = fixture();
+  const metadata = new FileMetadataLog("/data/foo", context);
+  const syncs = place.holdSyncs();
+  metadata.set("a", "1");
+  const flushed = metadata.flush();
+  await place.clock.settle();
+  metadata.set("b", "22");
+  while (await syncs.release() > 0);
+  await flushed;
+  assert.ok(metadata.dirty);
+  await metadata.flush();
+  const [scanner, sizes] = [new RecordScanner(metadata.handle.file, true, context.checksum), [] as number[]];
+  while (scanner.next() === "record") sizes.push(scanner.size);
+  assert.deepEqual([sizes, metadata.end, metadata.dirty], [[6, 7], 33, false]);
+});
+
+Deno.test("a record beyond the format's 16 MiB is refused, and changes nothing", () => {
+  const { clients, subscriptions, context } = fixture();
+  const [metadata, text] = [new FileMetadataLog("/data/foo", context), "\u20ac".repeat(2 ** 24 / 3)];
+  assert.throws(() => clients.add(clientOf("me", { connId: new Uint8Array(2 ** 24) })), { code: "refused" });
+  assert.throws(() => subscriptions.create(subscriptionOf(1, { inbox: text })), { code: "refused" });
+  assert.throws(() => metadata.set("a", text), { code: "refused" });
+  assert.deepEqual([clients.count, subscriptions.count, subscriptions.dirty, metadata.dirty], [0, 0, false, false]);
+});
+
+Deno.test("a compaction writes in parts, and leaves a corrupt file as it is", async () => {
+  const { place, subscriptions: log, lines } = fixture();
+  for (const id of [1, 2, 3]) log.create(subscriptionOf(id, { inbox: "x".repeat(40_000) }));
+  await log.flush();
+  const writes = (await place.callsOf(() => log.compact())).filter((call) => call.startsWith("write"));
+  assert.equal(writes.length, 3);
+  const { end } = log;
+  place.files.rot(log.handle.path, 100);
+  await log.compact();
+  assert.deepEqual([log.end, lines.length], [end, 1]);
+  assert.match(lines[0]!, /Unable to compact .*: crc at offset 4 of/);
+});
+
+Deno.test("a replay skips unknown fields of a delivery", () => {
+  const replay = new SubscriptionReplay();
+  replay.apply(1, Uint8Array.of(8, 1), 0, 2);
+  replay.apply(5, Uint8Array.of(8, 1, 16, 7, 24, 16), 0, 6);
+  assert.deepEqual(replay.recovered()[0]!.pending, [7]);
+});

@@ -137,3 +137,49 @@ Deno.test("the inventory is ignored if another server has used the store since",
   await startWhole(again);
   await again.close();
 });
+
+Deno.test("without an inventory, an index that has lost its data file names the messages, if they still count", async () => {
+  const lossesWith = async (limits: Parameters<typeof limitsWith>[0], rotAt?: number) => {
+    const place = await filled();
+    place.files.remove("/data/.inventory");
+    for (const slice of [1, 2]) remove(place, slice, ["dat"]);
+    if (rotAt !== undefined) place.files.rot("/data/foo/msgs.1.idx", rotAt);
+    const open = place.watchOpen();
+    const { losses } = await start(place.open({ ...SLICED, limits: limitsWith(limits) }));
+    assert.deepEqual(open(), []);
+    return losses!.map(({ problem }) =>
+      /messages (\d+ to \d+) are missing: .*msgs\.(\d)/.exec(problem)!.slice(1).join()
+    );
+  };
+  const both = ["1 to 10,1", "11 to 20,2"];
+  assert.deepEqual(await lossesWith({}), both);
+  for (const at of [0, 4]) assert.deepEqual(await lossesWith({}, at), both.slice(1));
+  assert.deepEqual(await lossesWith({}, 4 + 32 * 3), ["1 to 3,1", both[1]]);
+  const { foo: { messages } } = await (await filled()).again();
+  messages.evictBefore(11);
+  assert.deepEqual(await lossesWith({ maxBytes: messages.bytes }), both.slice(1));
+  assert.deepEqual(await lossesWith({ maxBytes: messages.bytes + 1 }), both);
+  const age = 100_000_000n * SECOND - 10n * SECOND;
+  assert.deepEqual([await lossesWith({ maxAge: age - 1n }), await lossesWith({ maxAge: age })], [both.slice(1), both]);
+});
+
+Deno.test("a corrupt inventory is ignored", async () => {
+  const place = await filled();
+  place.files.rot("/data/.inventory", 20);
+  remove(place, 4);
+  assert.deepEqual(await lossesOf(place), []);
+});
+
+Deno.test("a corrupt file of metadata fails a single server's start, and a cluster node starts without it", async () => {
+  for (const at of [0, 13]) {
+    const place = new Place();
+    const { store, foo } = await place.withChannel();
+    for (const key of "ab") foo.notes!.set(key, "1");
+    await store.close();
+    place.files.rot("/data/foo/.notes", at);
+    const node = new Place(place.files.afterKill()).open({ replicated: true });
+    assert.equal((await start(node)).channels.get("foo")!.notes!.size, 0);
+    if (at > 0) assert.match((await lossesOf(place)).join(), /a stream or a consumer may be gone/);
+    else await assert.rejects(place.open().recover(), { message: /^unable to recover metadata for \[foo\]: unsupp/ });
+  }
+});

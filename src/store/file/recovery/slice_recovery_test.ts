@@ -1,7 +1,7 @@
 /** What the recovery of one slice keeps, reports and writes, for each state of its two files. */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "../../../../tests/support/store/store_fixtures.ts";
-import { limitsWith, putMany } from "../../../../tests/support/store/store_messages.ts";
+import { limitsWith, put, putMany } from "../../../../tests/support/store/store_messages.ts";
 import { Place } from "../../../../tests/support/store/store_place.ts";
 import type { OpenFileStoreOptions } from "../file_store.ts";
 import { encodeRecord } from "../format/mod.ts";
@@ -146,4 +146,28 @@ Deno.test("a torn record is shown in the log, with the remedy unless it is cut",
     "record payload expected to be 2000 bytes, only read 1281",
   ]);
   assert.match((await shown(1_288, false)).at(-2)!, /^41 /);
+});
+
+Deno.test("an index whose sequences do not ascend is rebuilt", async () => {
+  const entry = new Uint8Array(8).with(0, 2);
+  const { messages, lines, isExact } = await recovered([[INDEX, entryAt(3), entry]], { crc: false });
+  assert.deepEqual([messages.count, isExact], [5, true]);
+  assert.match(lines[0]!, /: sequence 2 follows 2\./);
+});
+
+Deno.test("after a crash, only the last 8 MiB of a slice are checked for messages that were not synced", async () => {
+  const place = new Place();
+  const { store, foo } = await place.withChannel();
+  for (let sequence = 1; sequence <= 5; sequence++) put(foo.messages, "foo", sequence, new Uint8Array(3e6).fill(1));
+  await store.close();
+  const index = new DataView(readFile(place.files, INDEX).buffer);
+  const lastWithout = (sequence: number) => {
+    const context = Object.assign(new Place(place.files.afterKill()).context(), { unclean: true });
+    context.ports.files.open(DATA, { mode: "existing" }).writeAt(
+      new Uint8Array(8),
+      index.getUint32(entryAt(sequence) + 8, true),
+    );
+    return recoverChannel("foo", "/data/foo", () => limitsWith({}).global, context).messages.last;
+  };
+  assert.deepEqual([lastWithout(3), lastWithout(4)], [5, 3]);
 });

@@ -199,3 +199,86 @@ Deno.test("for a removed file the nearest directory is fsynced, and a failed fsy
   assert.throws(() => syncPathNow(place.files, FILE), { code: "other" });
   assert.deepEqual(open(), []);
 });
+
+Deno.test("an erasure empties both segments once, and they grow again afterwards", async () => {
+  const { place, wal, append, maintain } = fixture();
+  await append();
+  const size = place.sizeOf(".wal.0");
+  wal.erase();
+  for (const now of [0, 1, 2]) await maintain(now);
+  assert.deepEqual([place.sizeOf(".wal.0"), place.sizeOf(".wal.1") ?? 0], [0, 0]);
+  assert.deepEqual(await place.callsOf(() => maintain(3)), []);
+  await append();
+  assert.equal(Math.max(place.sizeOf(".wal.0")!, place.sizeOf(".wal.1") ?? 0), size);
+});
+
+Deno.test("a segment on a full disk holds its frames without growing ahead", async () => {
+  const { place, append, durable, lines } = fixture();
+  place.files.capacity = place.files.used + 200;
+  await append();
+  assert.deepEqual([durable()[0], place.sizeOf(".wal.0"), lines], ["a", 61, []]);
+});
+
+Deno.test("a segment that cannot be opened turns the log off, unless descriptors are short", () => {
+  for (const code of ["too-many-open", "denied"] as const) {
+    const { place, wal, lines } = fixture();
+    place.fail(/open .*wal/, code);
+    assert.ok(!wal.accepts(1));
+    place.fail();
+    assert.deepEqual([wal.accepts(1), lines.length], code === "denied" ? [false, 1] : [true, 0]);
+  }
+});
+
+Deno.test("a failed background commit or checkpoint turns the log off, and a failed fallback ends the store", async () => {
+  for (const step of ["commit", "checkpoint"]) {
+    for (const failing of [/sync .*wal/, /sync .*(wal|subs)/]) {
+      const { place, context, append, maintain, lines, open } = fixture();
+      await maintain(0);
+      await append();
+      context.writer.mayBlock = () => false;
+      place.fail(failing);
+      await Promise.resolve(step === "commit" ? append() : maintain(10_000)).catch(() => {});
+      if (failing.test("sync subs")) assert.equal(context.writer.failure?.code, "io");
+      else {
+        assert.match(lines.join(), /is off for a minute/);
+        assert.deepEqual([place.files.durableBytes(FILE), open()], [readFile(place.files, FILE), ["foo/subs.dat"]]);
+      }
+    }
+  }
+});
+
+Deno.test("a revoke that cannot open its file may be repeated, and a failed fsync there ends the store", async () => {
+  const { place, context, wal, append } = fixture();
+  await append();
+  place.fail(/open .*subs/, "too-many-open");
+  assert.throws(() => wal.revoke(FILE), { name: "FileFailed" });
+  assert.deepEqual([context.writer.failure, wal.loggedEnd(FILE)], [undefined, 13]);
+  place.fail(/sync .*subs/);
+  assert.throws(() => wal.revoke(FILE), { name: "StoreFailed", code: "io" });
+});
+
+Deno.test("a segment that is removed during its fsync is closed after it", async () => {
+  const { place, context, wal, append, open } = fixture();
+  context.writer.mayBlock = () => false;
+  const syncs = place.holdSyncs();
+  const committed = append();
+  place.files.remove("/data/.wal.0");
+  wal.maintain(0);
+  assert.ok(open().includes(".wal.0"));
+  await syncs.release();
+  await committed;
+  assert.ok(!open().includes(".wal.0"));
+});
+
+Deno.test("a replay leaves a file alone if a later record of a run was replaced, and skips a removed one", async () => {
+  for (const isRemoved of [false, true]) {
+    const { place, context: { checksum }, append, lines } = fixture();
+    for (const size of [1, 2, 3]) await append(size);
+    const other = encodeRecord(1, Uint8Array.of(1, 2, 3), checksum);
+    place.files.open(FILE, { mode: "existing" }).writeAt(other, 23);
+    if (isRemoved) place.files.remove(FILE);
+    await replayLog({ files: place.files, log: place.log, checksum, root: "/data/" });
+    if (isRemoved) assert.deepEqual([place.files.exists(FILE), lines], [false, []]);
+    else assert.deepEqual([readFile(place.files, FILE).subarray(23), lines.length], [other, 1]);
+  }
+});
