@@ -174,3 +174,19 @@ Deno.test("a new leader lists all acks, because it does not know what followers 
   scene.done(subscription, 1, 3);
   assert.deepEqual(scene.flush(), ["1 3|1,3"]);
 });
+
+Deno.test("a fact has counts and undeliverable messages only if they have changed, and then the latest", () => {
+  const [scene, subscription] = known();
+  const reported = (...changes: object[]) => {
+    for (const change of changes) scene.reports.add(subscription, { sent: [], acknowledged: [], ...change });
+    scene.reports.flush();
+    return scene.reported.splice(0).flatMap(({ facts }) => facts);
+  };
+  const empty = { channel: "foo", incarnation: 1, subscriptionId: 1, sent: [], acknowledged: [] };
+  assert.deepEqual(reported({ delivered: 3 }, { delivered: 4 }, {}), [{ ...empty, delivered: 4 }]);
+  assert.deepEqual(reported({ redeliveries: [1, 1, 2, 1] }, { redeliveries: [1, 2] }), [
+    { ...empty, redeliveries: [1, 2, 2, 1] },
+  ]);
+  assert.deepEqual(reported({ undeliverable: [1] }, { undeliverable: [2] }), [{ ...empty, undeliverable: [1, 2] }]);
+  assert.deepEqual(reported({}), []);
+});

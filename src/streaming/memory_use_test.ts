@@ -21,10 +21,20 @@ Deno.test("each part of the state counts in its own sum", () => {
   driver.add({ subject: "a.a", lines: ["Nats-Msg-Id: 1"] });
   driver.pull(consumer, 1);
   stream.schedules!.set(1, { state: "new", due: 1 });
-  const sums = { sessions: 0, streams: 0, consumers: 0, pending_messages: 0, indexes: 0, message_ids: 0, schedules: 0 };
+  const sums = {
+    messages: 0,
+    sessions: 0,
+    streams: 0,
+    consumers: 0,
+    pending_messages: 0,
+    indexes: 0,
+    message_ids: 0,
+    schedules: 0,
+  };
   countMemory(driver.machine.state, sums);
   const ofConfig = ({ config }: { config: object }) => memoryOfDefinition(JSON.stringify(config));
   assert.deepEqual(sums, {
+    messages: 0,
     sessions: MEMORY_OF.stanClient,
     streams: 2 * MEMORY_OF.channel + MEMORY_OF.stream + ofConfig(stream),
     consumers: 2 * MEMORY_OF.subscription + MEMORY_OF.consumer + ofConfig(consumer),

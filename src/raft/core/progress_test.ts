@@ -102,3 +102,13 @@ Deno.test("a refusal proves a loss only if its append was sent after the acknowl
   peer.forget(2);
   assert.deepEqual([peer.match, peer.next, peer.state], [2, 3, "probe"]);
 });
+
+Deno.test("a member that has installed a snapshot and falls behind again gets the newest one", () => {
+  const [state, peer] = [stateOf({ founders: ["a", "b"], limits }), progress(3)];
+  for (const index of [10, 20]) {
+    state.log.snapshot = { index, term: 1, membership, identity: "" };
+    announce(state, peer);
+    assert.equal(peer.announced?.index, index);
+    peer.accepted(index);
+  }
+});

@@ -9,9 +9,10 @@ const PING = [0, 0, 0, 0];
 /** Returns the events until the connection has ended, and the number of replies. Message 9 closes the link. */
 async function receive(...reads: number[][]): Promise<[unknown[], number]> {
   const [clock, connection, events] = [new VirtualClock(), scriptedConnection(...reads), [] as unknown[]];
+  const close = () => link.close();
   const link: IncomingLink = new IncomingLink({
     ...{ clock, seal: undefined, connection: connection as unknown as Connection },
-    message: ([first]) => first === 9 ? link.close() : events.push(first),
+    message: ([first]) => first === 9 ? close() : events.push(first),
     batchEnded: () => events.push("batch"),
     broken: (fault) => events.push(fault ?? "ended"),
   });

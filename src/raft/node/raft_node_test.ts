@@ -25,7 +25,11 @@ function setUp() {
   const node = new RaftNode({
     ...{ options, directory, clock, random, log, summary: directory.summary() },
     ...{ founders: ["a", "b", "c"], newIdentity: IDENTITY },
-    transport: { send: ({ to, kind }: Message) => to === "b" && events.push(kind), push() {} } as never,
+    transport: {
+      send: ({ to, kind }: Message) => to === "b" && events.push(kind),
+      push() {},
+      takesReadFrames: () => false,
+    } as never,
     events: {
       ...{ role: ignore, turned: ignore, membership: ignore, install: ignore, notice: ignore },
       ticked: () => ticks.push(clock.now()),
@@ -122,4 +126,69 @@ Deno.test("a write error in a tick stops the ticks", async () => {
   files.onCall = () => ({ code: "other" });
   await clock.advance(500);
   assert.deepEqual([events.at(-1), events.length, ticks], ["failed", 3, [0]]);
+});
+
+Deno.test("a slow turn leaves its remaining work to the next one only if it has read from the log", async () => {
+  for (const fetches of [[], [{ purpose: "b", from: 1, to: 1, maxBytes: 1 }]]) {
+    const { clock, node } = setUp();
+    await clock.settle();
+    const [ready, now] = [node.raft.takeReady(), clock.now.bind(clock)];
+    let [left, late] = [3, 0];
+    clock.now = () => now() + late++;
+    Object.defineProperty(node.raft, "hasReady", { get: () => left > 0 });
+    Object.assign(node.raft, { takeReady: () => (left--, { ...ready, fetches }), fetched: () => late += 2 });
+    node.turn();
+    assert.equal(left, fetches.length === 0 ? 0 : 2);
+    await clock.settle();
+    assert.equal(left, 0);
+  }
+});
+
+Deno.test("a turn performs at most 64 rounds of work", async () => {
+  const { clock, node } = setUp();
+  await clock.settle();
+  const ready = node.raft.takeReady();
+  let left = 65;
+  Object.defineProperty(node.raft, "hasReady", { get: () => left > 0 });
+  node.raft.takeReady = () => (left--, ready);
+  node.turn();
+  assert.equal(left, 1);
+});
+
+Deno.test("a proposal, an update and a disk's state each bring a turn before the next tick", async () => {
+  const { clock, node, lead } = setUp();
+  await lead();
+  const turn = node.turn.bind(node);
+  let turns = 0;
+  node.turn = () => (turns++, turn());
+  const inputs = [
+    () => node.propose("facts", []),
+    () => node.update(() => {}),
+    () => node.setDisk("store", "ok"),
+    () => node.read(() => {}),
+  ];
+  for (const input of inputs) {
+    turns = 0;
+    input();
+    await clock.settle();
+    assert.ok(turns > 0, String(input));
+  }
+});
+
+Deno.test("an idle node releases its caches once, after a hundred ticks", async () => {
+  const { clock, node, directory, ticks, append } = setUp();
+  const released: number[] = [];
+  node.raft.forgetCached = directory.wal.forgetCached = () => void released.push(ticks.length);
+  await append(FIRST);
+  while (ticks.length < 110) await append(FIRST).then(() => clock.advance(100));
+  assert.deepEqual(released, [102, 102]);
+});
+
+Deno.test("a recorded commit index is durable at once", async () => {
+  const { files, node, directory, append } = setUp();
+  await append(FIRST);
+  const calls: string[] = [];
+  files.onCall = ({ kind }) => void calls.push(kind);
+  node.persistCommitIndex(1);
+  assert.deepEqual([directory.wal.commitHint, calls.at(-1)], [1, "sync"]);
 });

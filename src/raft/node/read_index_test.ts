@@ -11,6 +11,9 @@ function setUp() {
     confirmed: undefined as number | undefined,
     /** The requests that the leader has received. It replies to each when it is resolved. */
     requests: [] as (() => void)[],
+    /** Whether the leader has entries for the follower, and the number of turns that it has scheduled. */
+    isBehind: false,
+    scheduled: 0,
   };
   const applied = Promise.withResolvers<void>();
   const applier = { applied: 5, isHeld: false, reached: () => applied.promise };
@@ -19,10 +22,10 @@ function setUp() {
     const deps: ReadIndexDependencies = {
       ...{ bus: net.connect(nodeId, clock), clock, clusterId: "c", nodeId, incarnation: "1", boot: nodeId, applier },
       node: {
-        raft: { ...raft, catchUp: () => false, mayConfirm: () => true },
+        raft: { ...raft, catchUp: () => state.isBehind, mayConfirm: () => true },
         read: (done) => done(state.confirmed),
         confirmRound() {},
-        schedule() {},
+        schedule: () => void state.scheduled++,
       },
       transport: { sendReadFrame: () => false, push() {} },
       stopped: () => false,
@@ -104,5 +107,15 @@ Deno.test("a silent leader or a lagging follower fails the read, and suspends re
     assert.deepEqual([result, follower.isAvailable], [{ isCurrent: false }, false]);
     await clock.advance(1_000);
     assert.equal(follower.isAvailable, true);
+  }
+});
+
+Deno.test("the leader sends a reader what it lacks at once, unless it refuses the read", async () => {
+  for (const [index, isBehind, scheduled] of [[5, true, 1], [5, false, 0], [undefined, true, 0]] as const) {
+    const { state, read, reply } = setUp();
+    Object.assign(state, { index, isBehind });
+    read();
+    await reply();
+    assert.equal(state.scheduled, scheduled);
   }
 });

@@ -47,8 +47,8 @@ Deno.test("no file stays open after a deletion, a recovery or a close, also a fa
     await lookup(foo.messages, 3);
     store.addClient(clientOf("other"));
     place.fail(/^sync/);
-    await assert.rejects(store.settle!());
-    await assert.rejects(store.close(), { code: "io" });
+    await assert.rejects(async () => await store.settle!());
+    await assert.rejects(async () => await store.close(), { code: "io" });
     place.fail();
     assert.deepEqual([open(), place.names().includes(".open.lck"), place.open().tryLock!()], [[], true, true]);
   }

@@ -89,7 +89,7 @@ Deno.test("maintenance leaves a full disk to the next append, and rejects after 
     place.fail(/write .*msgs/, code);
     await store.maintain(100);
     await place.clock.settle();
-    if (code === "other") await assert.rejects(store.maintain(200), { code: "io" });
+    if (code === "other") await assert.rejects(async () => await store.maintain(200), { code: "io" });
     else {
       await store.maintain(200);
       assert.deepEqual(lines, []);
@@ -106,7 +106,7 @@ Deno.test("a failed fsync of an idle file, or of a settled channel, is a failure
     store.addClient(clientOf("me"));
     await store.maintain(0);
     place.fail(/sync .*foo.subs/);
-    await assert.rejects(act === "settle" ? store.settle!() : store.maintain(1_000), {
+    await assert.rejects(async () => await (act === "settle" ? store.settle!() : store.maintain(1_000)), {
       name: "StoreFailed",
       code: "io",
     });
@@ -119,7 +119,7 @@ Deno.test("a channel on a full disk does not keep the others and the clients fro
   for (const name of "abcdef") (await store.createChannel(name)).subscriptions.create(subscriptionOf(1));
   store.addClient(clientOf("me"));
   place.fail(/write .*\/[a-e]\/subs/, "full");
-  await assert.rejects(store.settle!(), { code: "full" });
+  await assert.rejects(async () => await store.settle!(), { code: "full" });
   for (const name of ["f/subs.dat", "clients.dat"]) {
     assert.ok(place.files.durableBytes(`/data/${name}`).length > 4, name);
   }

@@ -9,7 +9,7 @@ function fixture(fileDescriptorsLimit = 0) {
   const handles = [..."abc"].map((
     name,
   ) => (openFiles.create(`/data/${name}`, false), openFiles.handle(`/data/${name}`)));
-  const maintain = (now: number) => ([...openFiles.maintain(now)], open().join(""));
+  const maintain = (now: number) => (Array.from(openFiles.maintain(now)), open().join(""));
   return { place, open, openFiles, maintain, handles: handles as [FileHandle, FileHandle, FileHandle] };
 }
 

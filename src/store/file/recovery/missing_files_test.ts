@@ -180,6 +180,8 @@ Deno.test("a corrupt file of metadata fails a single server's start, and a clust
     const node = new Place(place.files.afterKill()).open({ replicated: true });
     assert.equal((await start(node)).channels.get("foo")!.notes!.size, 0);
     if (at > 0) assert.match((await lossesOf(place)).join(), /a stream or a consumer may be gone/);
-    else await assert.rejects(place.open().recover(), { message: /^unable to recover metadata for \[foo\]: unsupp/ });
+    else {await assert.rejects(async () => await place.open().recover(), {
+        message: /^unable to recover metadata for \[foo\]: unsupp/,
+      });}
   }
 });

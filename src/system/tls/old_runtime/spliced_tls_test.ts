@@ -230,7 +230,7 @@ Deno.test("spliced TLS: input that ends without close_notify ends the reads, and
     };
     const closeWrite = () => Promise.reject(new Error("not connected"));
     Deno.connect = (async (options: Deno.ConnectOptions) =>
-      Object.assign(await connect(options), canHalfClose ? {} : { closeWrite })) as typeof connect;
+      Object.assign(await connect(options), canHalfClose ? {} : { closeWrite })) as unknown as typeof connect;
     await secured(async ({ server, client }) => {
       inputEnd.resolve(0);
       assert.equal(
