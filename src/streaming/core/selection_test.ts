@@ -103,3 +103,13 @@ Deno.test("a selection takes no batches while it has last values to deliver", ()
   ]);
   assert.deepEqual([1, 2, 3].map((each) => selection.takes(each, index.subjectAt(each)!)), [false, true, false]);
 });
+
+Deno.test("the removal of the newest last value selects its predecessor, also in a batch", () => {
+  const index = new SubjectIndex();
+  for (const sequence of [1, 2]) index.add(sequence, "a", 1);
+  const selection = new Selection(index, ["a"], 2);
+  assert.deepEqual([selection.after(0, 9), selection.countAfter(2)], [[2], 0]);
+  index.remove(2);
+  selection.changed([], [2]);
+  assert.deepEqual(selection.after(0, 9), [1]);
+});

@@ -19,7 +19,7 @@ const LATEST = 1_000;
 export class StreamDriver extends MachineDriver {
   readonly #effects: Effect[] = [];
 
-  constructor(config: object = {}, settings: Partial<MachineSettings> = {}) {
+  constructor(config: object = {}, settings: Partial<MachineSettings> = {}, readonly version = LATEST) {
     super(settings);
     const take = this.machine.takeEffects.bind(this.machine);
     this.machine.takeEffects = () => {
@@ -51,7 +51,7 @@ export class StreamDriver extends MachineDriver {
       kind: "set stream",
       config: JSON.stringify(config),
       created: this.wall,
-      version: LATEST,
+      version: this.version,
     });
     if (isRefusal(outcome)) throw new Error(outcome.text);
   }
