@@ -42,3 +42,7 @@ Deno.test("no consumer starts beyond the origin's end", async () => {
   assert.deepEqual(await startsAt(5), ["end", 1, 5]);
   assert.deepEqual(await startsAt(4), ["end", 1]);
 });
+
+Deno.test("a copy without a time cannot tell a new stream by the time of its first message", () => {
+  assert.equal(verdictOf(origin(2, [1, 60n]), POSITION, { time: 0, kind: "exact" }), "reused");
+});
