@@ -144,7 +144,7 @@ Deno.test("a marker that cannot follow removed slices is removed, and a single s
     assert.deepEqual([lines.length, log.isBusy], replicated ? [0, false] : [1, true]);
     place.fail();
     log.maintain(0);
-    assert.deepEqual([log.firstMarker.exists, again().first], [!replicated, 3]);
+    assert.deepEqual([log.firstMarker.exists, log.isBusy, again().first], [!replicated, false, 3]);
   }
 });
 

@@ -32,12 +32,11 @@ export abstract class RecordLog implements Flushable {
     this.flushes = new FlushQueue(context.writer, this, "subscriptions");
   }
 
-  /** Resets the log to a clean state whose valid records end at `end`. */
+  /** Drops the buffered records. Those in the file end at `end`. */
   protected setEnd(end: Offset): void {
     assert(end >= VERSION_SIZE, "recovered records end after the file's version");
     this.buffer.clear();
     this.#end = this.#flushedEnd = end;
-    this.#setDirty(false);
   }
 
   /** A file with all records up to `end` has replaced the old one. Throws FileFailed; the next flush then completes it. */

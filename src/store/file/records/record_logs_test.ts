@@ -231,3 +231,13 @@ Deno.test("a replay skips unknown fields of a delivery", () => {
   replay.apply(5, Uint8Array.of(8, 1, 16, 7, 24, 16), 0, 6);
   assert.deepEqual(replay.recovered()[0]!.pending, [7]);
 });
+
+Deno.test("a compaction whose directory could not be fsynced is completed by the next flush, once", async () => {
+  const { place, subscriptions: log } = fixture();
+  place.fail(/sync \/data\/foo$/, "too-many-open");
+  await log.compact();
+  for (const expected of [true, false]) {
+    log.create(subscriptionOf(1));
+    assert.equal((await place.callsOf(() => log.flush())).includes("sync foo"), expected);
+  }
+});
