@@ -190,3 +190,13 @@ Deno.test("a fact has counts and undeliverable messages only if they have change
   assert.deepEqual(reported({ undeliverable: [1] }, { undeliverable: [2] }), [{ ...empty, undeliverable: [1, 2] }]);
   assert.deepEqual(reported({}), []);
 });
+
+Deno.test("a report, also an early one, and a drop leave no timer", () => {
+  for (const end of ["flush", "drop"] as const) {
+    const scene = new Scene();
+    scene.sent(new Subscription(1), 1);
+    scene.sent(new Subscription(2), ...Array.from({ length: 10_000 }, (_, i) => i + 1));
+    scene.reports[end]();
+    assert.equal(scene.clock.nextAt, undefined);
+  }
+});

@@ -3,9 +3,12 @@ import assert from "node:assert/strict";
 import { goPredecessors } from "../../interop/go_cluster/mod.ts";
 import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
+import { Place } from "../../../tests/support/store/store_place.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { silentLog } from "../../ports/log.ts";
 import { openRaftJournal, type RaftOptions } from "../mod.ts";
+import { checkOptions } from "../raft_options.ts";
+import { RaftDirectory } from "./raft_directory.ts";
 
 const blank = { recovered: false, nodeId: "" };
 
@@ -159,4 +162,18 @@ Deno.test("a Go node's log that cannot be read is refused, and stays as it is", 
     /raft\.log cannot be read at offset 0: it has no valid meta page\. Move this node's store directory/,
   );
   assert.deepEqual(files.list("/raft/test").map((entry) => entry.name), ["raft.log"]);
+});
+
+Deno.test("a closed directory has no open file, and can be opened again", () => {
+  const place = new Place();
+  const open = place.watchOpen();
+  for (let starts = 0; starts < 2; starts++) {
+    const options = checkOptions({ clusterId: "test", store: blank, nodeId: "a" });
+    const directory = new RaftDirectory(place.files, place.random, options);
+    directory.wal.mark(0);
+    directory.wal.syncNow();
+    assert.ok(directory.vote.state.term === 0 && open().length > 0);
+    directory.close();
+    assert.deepEqual(open(), []);
+  }
 });
