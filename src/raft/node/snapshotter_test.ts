@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
+import { FileFailed } from "../../ports/files.ts";
 import { silentLog } from "../../ports/log.ts";
+import { StoreFailed } from "../../ports/store.ts";
 import { diskBudget } from "../../protocol/disk_budget.ts";
 import { Abandoned, type Snapshot } from "../snapshots/mod.ts";
 import { Snapshotter, type SnapshotterDependencies } from "./snapshotter.ts";
@@ -180,4 +182,39 @@ Deno.test("a node that stops during an installation no longer writes its log", a
   state.stopped = true;
   await settle();
   assert.equal(events.at(-1), "wrote 50");
+});
+
+Deno.test("a restore on a full disk spends the reserve, reports the disk, and goes on with a newer snapshot", async () => {
+  const { events, waiting, snapshotter, settle, parts } = await recovered();
+  Object.assign(parts.node, { setDisk: (_: string, state: string) => events.push(`disk ${state}`) });
+  Object.assign(parts.node.lowSpace, { spend: () => events.push("spend") });
+  Object.assign(parts.transfer, { discard: () => events.push("discard") });
+  Object.assign(parts.node.raft, {
+    newerSnapshot: { from: "b", snapshot: snapshotOf(60).mark },
+    installInstead: ({ index }: { index: number }) => events.push(`instead ${index}`),
+  });
+  void snapshotter.install("b", snapshotOf(50).mark);
+  await settle();
+  events.length = 0;
+  waiting.get("state 50")!.reject(new StoreFailed("full", "no space"));
+  await parts.clock.until(() => waiting.has("state 60"), 10_000);
+  assert.deepEqual(events.splice(0), ["spend", "disk full", "discard", "instead 60", "doubt", "begin state 60"]);
+  waiting.get("state 60")!.resolve();
+  await settle();
+  assert.deepEqual(events.slice(0, 4), ["end state 60", "wrote 60", "disk ok", "installed 60"]);
+});
+
+Deno.test("an installation repeats a failed step, and logs each cause once", async () => {
+  const { events, snapshotter, parts, member } = await recovered();
+  const lines: string[] = [];
+  parts.log = { ...silentLog, error: (text) => void lines.push(text.replace(/.*: /, "")) };
+  const [marks, restores] = [["a", "a"], ["b", "b", "c"]];
+  parts.directory.updateMember = (changes) => {
+    if (marks.length > 0) throw new FileFailed("full", "member", marks.shift()!);
+    return Object.assign(member, changes);
+  };
+  parts.replica.restore = () => restores.length > 0 ? Promise.reject(new Error(restores.shift())) : Promise.resolve(0);
+  void snapshotter.install("b", snapshotOf(50).mark);
+  await parts.clock.until(() => events.includes("installed 50"), 60_000);
+  assert.deepEqual([lines, member.isStoreUnverified], [["a", "b", "c"], false]);
 });
