@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { presence, scriptedDiscovery } from "../../../tests/support/raft/presences.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
+import { sleep } from "../../ports/clock.ts";
 import type { Presence } from "../members/mod.ts";
 import { chooseDonor, claimOf, NO_CLAIM, OPEN, SETTLED } from "./claims.ts";
 import { findFounders } from "./founding.ts";
@@ -53,4 +54,22 @@ Deno.test("a node joins a cluster that knows of the import, and refuses one that
   assert.deepEqual(await found(presence("b", { identity: "i", inheritance: SETTLED })), [[], 150]);
   assert.match((await found(presence("b", { identity: "i", leader: "b" }))).join(), /^node "b" leads a cluster/);
   assert.equal((await found(presence("b", { identity: "i", leader: "c" })))[0], undefined);
+});
+
+Deno.test("the wait for an absent member ends after exactly two seconds, and is reported from then on", async () => {
+  for (const present of [[heir("b")], []]) {
+    const [clock, log] = [new VirtualClock(), new RecordingLog()];
+    let surveys = 0;
+    const survey =
+      async () => (surveys++, await sleep(clock, 2_000), new Map(present.map((each) => [each.nodeId, each])));
+    const result = findFounders({
+      clock,
+      log,
+      self: heir("a"),
+      discovery: { survey } as never,
+      stopped: () => surveys > 0,
+    });
+    await clock.advance(3_000);
+    assert.deepEqual([await result, log.lines.length], present.length > 0 ? [["a", "b", "c"], 0] : [undefined, 1]);
+  }
 });

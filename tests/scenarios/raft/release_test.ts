@@ -25,3 +25,17 @@ for (const isLinked of [false, true]) {
     assert.deepEqual(cluster.alive.flatMap(({ buses }) => buses.filter(({ connected }) => connected)), []);
   });
 }
+
+Deno.test("a node that has failed refuses commits as a stopped one does", async () => {
+  const refusals = [];
+  for (const fails of [true, false]) {
+    const cluster = new TestCluster();
+    const node = cluster.add("a", { bootstrap: true });
+    await cluster.untilLeader();
+    node.kill = () => {};
+    node.replica.failure = new Error("a bug");
+    await cluster.done(Promise.resolve<unknown>(fails ? node.propose("m").catch(() => {}) : node.journal.stop()));
+    refusals.push(await cluster.done(node.propose("n").catch(String)));
+  }
+  assert.equal(refusals[0], refusals[1]);
+});
