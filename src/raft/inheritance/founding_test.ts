@@ -7,7 +7,7 @@ import type { Presence } from "../members/mod.ts";
 import { chooseDonor, claimOf, NO_CLAIM, OPEN, SETTLED } from "./claims.ts";
 import { findFounders } from "./founding.ts";
 
-function heir(id: string, formerTerm = 1, formerIndex = 1): Presence {
+function claimant(id: string, formerTerm = 1, formerIndex = 1): Presence {
   return presence(id, { inheritance: OPEN, formerTerm, formerIndex, formerMembers: "c,b,a" });
 }
 
@@ -15,7 +15,7 @@ function heir(id: string, formerTerm = 1, formerIndex = 1): Presence {
 async function found(...present: Presence[]): Promise<unknown[]> {
   const [clock, log] = [new VirtualClock(), new RecordingLog()];
   const [discovery, stopped] = [scriptedDiscovery(clock, present), () => clock.now() >= 13_000];
-  const result = findFounders({ clock, log, self: heir("a"), discovery, stopped })
+  const result = findFounders({ clock, log, self: claimant("a"), discovery, stopped })
     .catch(({ message }) => message).then((founders) => [founders, clock.now(), ...log.lines]);
   await clock.advance(14_000);
   return await result;
@@ -24,14 +24,19 @@ async function found(...present: Presence[]): Promise<unknown[]> {
 Deno.test("the donor has the most recent Go log, and is certain among a majority", () => {
   const members = ["c", "b", "a"];
   assert.equal(chooseDonor([presence("a")]), undefined);
-  assert.deepEqual(chooseDonor([heir("a"), presence("b")]), {
+  assert.deepEqual(chooseDonor([claimant("a"), presence("b")]), {
     nodeId: "a",
     members,
     missing: ["c", "b"],
     isCertain: false,
   });
-  assert.deepEqual(chooseDonor([heir("a"), heir("b")]), { nodeId: "a", members, missing: ["c"], isCertain: true });
-  assert.equal(chooseDonor([heir("a", 1, 9), heir("b", 2, 4), heir("c", 2, 3)])?.nodeId, "b");
+  assert.deepEqual(chooseDonor([claimant("a"), claimant("b")]), {
+    nodeId: "a",
+    members,
+    missing: ["c"],
+    isCertain: true,
+  });
+  assert.equal(chooseDonor([claimant("a", 1, 9), claimant("b", 2, 4), claimant("c", 2, 3)])?.nodeId, "b");
 });
 
 Deno.test("a node claims its Go log only until the import", () => {
@@ -43,8 +48,8 @@ Deno.test("a node claims its Go log only until the import", () => {
 });
 
 Deno.test("all former members found a cluster at once, a majority after a wait, and a minority never", async () => {
-  assert.deepEqual(await found(heir("b"), heir("c")), [["a", "b", "c"], 0]);
-  assert.deepEqual(await found(heir("b")), [["a", "b", "c"], 2020]);
+  assert.deepEqual(await found(claimant("b"), claimant("c")), [["a", "b", "c"], 0]);
+  assert.deepEqual(await found(claimant("b")), [["a", "b", "c"], 2020]);
   const [founders, at, ...lines] = await found();
   assert.deepEqual([founders, at, lines.length], [undefined, 13_070, 2]);
   assert.match(String(lines[0]), /Go cluster c, b, a is taken over .* waiting for c, b,/);
@@ -57,7 +62,7 @@ Deno.test("a node joins a cluster that knows of the import, and refuses one that
 });
 
 Deno.test("the wait for an absent member ends after exactly two seconds, and is reported from then on", async () => {
-  for (const present of [[heir("b")], []]) {
+  for (const present of [[claimant("b")], []]) {
     const [clock, log] = [new VirtualClock(), new RecordingLog()];
     let surveys = 0;
     const survey =
@@ -65,7 +70,7 @@ Deno.test("the wait for an absent member ends after exactly two seconds, and is 
     const result = findFounders({
       clock,
       log,
-      self: heir("a"),
+      self: claimant("a"),
       discovery: { survey } as never,
       stopped: () => surveys > 0,
     });
