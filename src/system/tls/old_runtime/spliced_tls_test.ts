@@ -263,3 +263,19 @@ Deno.test("spliced TLS: input is still read after the output has failed", () => 
 
 Deno.test("spliced TLS: a close leaves no timer", () =>
   secured(async ({ server }) => assert.deepEqual(await timersLeftBy(() => server.close()), [])));
+
+Deno.test("spliced TLS: a pair that opens after the time limit is closed", async () => {
+  const { connect } = Deno;
+  const [late, closed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  Deno.connect = (async (options: Deno.ConnectOptions) => {
+    const socket = await late.promise.then(() => connect(options));
+    const close = socket.close.bind(socket);
+    return Object.assign(socket, { close: () => (close(), closed.resolve()) });
+  }) as unknown as typeof connect;
+  const raw = scriptedConnection();
+  await assert.rejects(secureBySplicing(raw, { ...serverIdentity, timeout: 1 }), /cannot connect to this process/)
+    .finally(() => Deno.connect = connect);
+  assert.ok(raw.isClosed);
+  late.resolve();
+  await closed.promise;
+});
