@@ -24,3 +24,7 @@ Deno.test("an encrypted log that is opened without its key is refused before any
     assert.throws(() => summarize(logWithIdentity(sealed), undefined), /if the log is encrypted, give its key/);
   }
 });
+
+Deno.test("the summary has the index of the identity's entry", () => {
+  assert.equal(summarize(logWithIdentity(Uint8Array.of(97)), undefined).identityIndex, 1);
+});

@@ -192,3 +192,14 @@ Deno.test("a recorded commit index is durable at once", async () => {
   node.persistCommitIndex(1);
   assert.deepEqual([directory.wal.commitHint, calls.at(-1)], [1, "sync"]);
 });
+
+Deno.test("a stop syncs the log, and an abandoned node leaves it alone", async () => {
+  for (const end of ["stop", "abandon"] as const) {
+    const { node, directory, append } = setUp();
+    await append(FIRST);
+    let isSynced = false;
+    directory.wal.syncNow = () => void (isSynced = true);
+    node[end]();
+    assert.equal(isSynced, end === "stop");
+  }
+});

@@ -119,3 +119,15 @@ Deno.test("the leader sends a reader what it lacks at once, unless it refuses th
     assert.equal(state.scheduled, scheduled);
   }
 });
+
+Deno.test("a confirmation waits until its index is applied", async () => {
+  const { clock, state, applied, follower } = setUp();
+  state.confirmed = 7;
+  const results: boolean[] = [];
+  void follower.confirm().then((leads) => results.push(leads));
+  await clock.advance(10);
+  assert.deepEqual(results.length, 0);
+  applied.resolve();
+  await clock.advance(1);
+  assert.deepEqual(results, [true]);
+});

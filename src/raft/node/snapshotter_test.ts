@@ -218,3 +218,14 @@ Deno.test("an installation repeats a failed step, and logs each cause once", asy
   await parts.clock.until(() => events.includes("installed 50"), 60_000);
   assert.deepEqual([lines, member.isStoreUnverified], [["a", "b", "c"], false]);
 });
+
+Deno.test("an installed snapshot's digest replaces the recorded ones", async () => {
+  const { waiting, snapshotter, settle, parts } = await recovered();
+  const recorded = [9];
+  Object.assign(parts.digests, { clear: () => recorded.length = 0, record: (index: number) => recorded.push(index) });
+  void snapshotter.install("b", snapshotOf(50).mark);
+  await settle();
+  waiting.get("state 50")!.resolve();
+  await settle();
+  assert.deepEqual(recorded, [50]);
+});
