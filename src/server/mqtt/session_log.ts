@@ -33,8 +33,8 @@ export interface StoredSession {
   readonly timeOffset: Millis;
 }
 
-/** No request is decided while the next batch has this size. */
-const BATCH_BYTES = 1024 * 1024;
+/** No request is decided while the next batch has this size. A record in flight takes far more memory than its bytes. */
+const BATCH_BYTES = 1024 * 1024, BATCH_RECORDS = 2_048;
 /** How long a removal that nothing waits for may stay uncommitted. A crash repeats the deliveries that it ends. */
 const DISCARD_DELAY: Millis = 25;
 /** How long a write that no promise needs may wait for others, and how many bytes may wait. */
@@ -297,7 +297,10 @@ export class SessionLog {
 
   /** Resolves when the next batch can take more. */
   whenReady(): Awaitable<void> {
-    if ((this.#open.packer?.size ?? 0) < BATCH_BYTES) return;
+    const { packer } = this.#open;
+    if (packer === undefined || (packer.size < BATCH_BYTES && packer.count < BATCH_RECORDS)) return;
+    // Deferred records alone start no commit.
+    this.#needAppends();
     return new Promise((resolve) => this.#onTaken = resolve);
   }
 

@@ -1,6 +1,7 @@
 /** Large messages for more clients than the memory has copies for. */
 import assert from "node:assert/strict";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { headers } from "./support.ts";
 
 const TIGHT = { memory: 2 ** 26, config: "max_payload: 100KB, max_pending: 400KB" };
@@ -27,4 +28,23 @@ siteTest("devices that subscribe at once all get a large retained message", TIGH
   const devices = await Promise.all(Array.from({ length: 30 }, (_, i) => site.connect(`d${i}`)));
   await Promise.all(devices.map((device, i) => device.subscribe("file", i % 2 ? 0 : 1)));
   for (const device of devices) assert.equal((await device.receive()).payload.toString(), PAYLOAD);
+});
+
+siteTest("a burst for many absent sessions is committed in batches of bounded length", {}, async (site) => {
+  for (let i = 0; i < 100; i++) {
+    const device = await site.connect(`d${i}`, PERSISTENT);
+    await device.subscribe("all");
+    await device.disconnect();
+  }
+  const publisher = await site.connect("publisher");
+  await site.sleep(5_000);
+  let syncs = 0;
+  site.leader!.files.onCall = ({ kind }) => void (kind === "sync" && syncs++);
+  for (let id = 1; id <= 60; id++) {
+    publisher.send({ cmd: "publish", topic: "all", payload: "x", qos: 1, messageId: id });
+  }
+  for (let id = 1; id <= 60; id++) await publisher.next("puback");
+  // A message has 101 records, so 21 fill a batch. A commit of that size fsyncs two files.
+  assert.equal(syncs, 3 * 2);
+  assert.equal((await (await site.connect("d99", PERSISTENT)).drain()).length, 60);
 });
