@@ -12,6 +12,7 @@ import {
   type TlsInfo,
 } from "../../ports/network.ts";
 import { networkFailure } from "../network/network_failures.ts";
+import { returnLargePart, takeLargePart } from "./large_parts.ts";
 import {
   afterDeferredWork,
   directRecords,
@@ -117,14 +118,18 @@ export class TlsConnection implements Connection {
 
   async write(bytes: Uint8Array): Promise<void> {
     this.#checkWritable();
-    for (let at = 0; at < bytes.length; at += WRITE_SIZE) {
-      const encrypting = this.#records?.encrypt(
-        bytes.length <= WRITE_SIZE ? bytes : bytes.subarray(at, at + WRITE_SIZE),
-      );
-      if (encrypting !== undefined) await encrypting;
-      await this.#sending;
-      if (this.#writeFailure !== undefined) throw this.#writeFailure;
-      if (this.#socket?.errored || at + WRITE_SIZE < bytes.length) this.#checkWritable();
+    const isLarge = bytes.length > RECORD_SIZE && takeLargePart();
+    const size = isLarge ? WRITE_SIZE : RECORD_SIZE;
+    try {
+      for (let at = 0; at < bytes.length; at += size) {
+        const encrypting = this.#records?.encrypt(bytes.length <= size ? bytes : bytes.subarray(at, at + size));
+        if (encrypting !== undefined) await encrypting;
+        await this.#sending;
+        if (this.#writeFailure !== undefined) throw this.#writeFailure;
+        if (this.#socket?.errored || at + size < bytes.length) this.#checkWritable();
+      }
+    } finally {
+      if (isLarge) returnLargePart();
     }
   }
 

@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { serverIdentity } from "../../../tests/support/certificates.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
 import { afterDeferredWork } from "./record_layer.ts";
+import { LARGE_PARTS_MAX } from "./large_parts.ts";
 import { TlsConnection } from "./tls_connection.ts";
 
 const ignore = !isCurrentRuntime;
@@ -62,6 +63,25 @@ async function pair(isDirect: boolean, { early = "", maxVersion = "TLSv1.3" as t
   const close = async () => void await Promise.all([server.close(), client.close()]);
   return { server, client, ends, socket, [Symbol.asyncDispose]: close };
 }
+
+Deno.test("of many connections that write at once, only a few hold more than a record", { ignore }, async () => {
+  const payload = new Uint8Array(100_000).map((_, i) => i % 251);
+  // The second round shows that the first has returned its large parts.
+  for (let round = 0; round < 2; round++) {
+    const pairs = await Promise.all(Array.from({ length: LARGE_PARTS_MAX + 2 }, () => pair(true)));
+    const large = new Set<End>();
+    for (const { ends: [end] } of pairs) {
+      const write = end.write.bind(end);
+      end.write = (bytes) => (bytes.length > 20_000 && large.add(end), write(bytes));
+    }
+    await Promise.all(pairs.map(({ server }) => server.write(payload).then(() => server.close())));
+    assert.equal(large.size, LARGE_PARTS_MAX);
+    for (const { client } of pairs) {
+      assert.ok((await readAll(client, 65_536)).equals(payload));
+      await client.close();
+    }
+  }
+});
 
 async function readAll(connection: TlsConnection, size: number) {
   const parts = [];

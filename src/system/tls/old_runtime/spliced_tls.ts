@@ -6,6 +6,7 @@ import type { Address, Connection, TlsInfo, TlsOptions } from "../../../ports/ne
 import { type Choice, serverChoice } from "./server_hello.ts";
 import { systemClock } from "../../clock.ts";
 import { TcpConnection } from "../../network/tcp_connection.ts";
+import { returnLargePart, takeLargePart } from "../large_parts.ts";
 import { openTlsPair, type TlsPair } from "./tls_pair.ts";
 import { needsCurrentRuntime } from "../../runtime_version.ts";
 import { networkFailure, withTimeLimit } from "../../network/network_failures.ts";
@@ -15,6 +16,8 @@ import type { Millis } from "../../../protocol/units.ts";
 const SMALL_BUFFER = 1_024;
 const LARGE_BUFFER = 262_144;
 const SMALL_READS = 8;
+/** A larger buffer is one of `large_parts.ts`. */
+const RECORD_BUFFER = 16_384;
 /**
  * The copy yields after this many bytes. Available data is read at once, so a flood would block all other connections.
  */
@@ -140,19 +143,36 @@ async function pass(
   let smallReads = 0;
   let sinceYield = 0;
   let looking = look !== undefined;
-  for (let count = await from.read(buffer); count > 0; count = await from.read(buffer)) {
-    const bytes = buffer.subarray(0, count);
-    if (looking) looking = look!(bytes);
-    await to.write(bytes);
-    sinceYield += count;
-    if (sinceYield >= YIELD_BYTES) {
-      sinceYield = 0;
-      await new Promise<void>((resolve) => clock.soon(resolve));
+  try {
+    for (let count = await from.read(buffer); count > 0; count = await from.read(buffer)) {
+      const bytes = buffer.subarray(0, count);
+      if (looking) looking = look!(bytes);
+      await to.write(bytes);
+      sinceYield += count;
+      if (sinceYield >= YIELD_BYTES) {
+        sinceYield = 0;
+        await new Promise<void>((resolve) => clock.soon(resolve));
+      }
+      smallReads = count < SMALL_BUFFER ? smallReads + 1 : 0;
+      if (count === buffer.length) buffer = grown(buffer);
+      else if (smallReads > SMALL_READS && buffer.length > SMALL_BUFFER) {
+        release(buffer);
+        buffer = new Uint8Array(SMALL_BUFFER);
+      }
     }
-    smallReads = count < SMALL_BUFFER ? smallReads + 1 : 0;
-    if (count === buffer.length && count < LARGE_BUFFER) buffer = new Uint8Array(2 * count);
-    else if (smallReads > SMALL_READS && buffer.length > SMALL_BUFFER) buffer = new Uint8Array(SMALL_BUFFER);
+  } finally {
+    release(buffer);
   }
+}
+
+function grown(buffer: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
+  const { length } = buffer;
+  const mayGrow = length === RECORD_BUFFER ? takeLargePart() : length < LARGE_BUFFER;
+  return mayGrow ? new Uint8Array(2 * length) : buffer;
+}
+
+function release({ length }: Uint8Array): void {
+  if (length > RECORD_BUFFER) returnLargePart();
 }
 
 /** The decrypted side. */
