@@ -82,6 +82,7 @@ virtualTest("max_ack_pending names the oldest unacknowledged message", started()
   const consumer = await TestConsumer.create(servers, "S", "w", { max_ack_pending: 2, ack_wait: 20 * SECOND });
   await publishTo(servers, "s.a", "s.a", "s.a", "s.a");
   await consumer.ack((await consumer.fetch())[0]);
+  await servers.clock.advance(11_000);
   await consumer.fetch();
   await assertFindings(servers);
   await servers.clock.advance(11_000);
