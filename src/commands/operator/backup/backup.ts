@@ -65,7 +65,7 @@ function wholeItems(items: Described["items"]): (Item | Unread)[] {
 function unread(channel: string): string {
   return `the stream in channel ${
     shown(channel)
-  } is not in the backup, because the server has not read it: start it with -js`;
+  } is not in the backup, because the server has not read it: start it with -js, or with more memory if the stream is offline`;
 }
 
 interface Written {
