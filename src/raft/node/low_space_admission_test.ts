@@ -87,3 +87,54 @@ Deno.test("the report has the least room of the disks, with the log's later entr
   reserve.restore = () => new StoreFailed("full", "no reserve");
   assert.deepEqual([report().bytes, refusal(0)], [-1, 'no reserve at node "a"']);
 });
+
+Deno.test("a written snapshot and a spent reserve bring a measurement at the next tick", () => {
+  const { lowSpace, seen, reserve } = setUp(9 * MIB);
+  const measures = () => (seen.reports.length = 0, lowSpace.tick(), seen.reports.length);
+  assert.deepEqual([measures(), (lowSpace.snapshotWritten(1), measures())], [0, 1]);
+  assert.deepEqual([lowSpace.spend(new Error("full")), measures()], [true, 1]);
+  reserve.spend = () => false;
+  assert.deepEqual([lowSpace.spend(new Error("full")), measures()], [false, 0]);
+});
+
+Deno.test("a snapshot that fails with the lent space is written again only if the reserve is spent", async () => {
+  const { lowSpace, reserve } = setUp(9 * MIB);
+  Object.assign(reserve, { lend: (_: number, write: () => Promise<void>) => write() });
+  let writes = 0;
+  const write = () => ++writes % 2 === 1 ? Promise.reject(new Error("full")) : Promise.resolve();
+  await lowSpace.lend(1, write);
+  reserve.spend = () => false;
+  await assert.rejects(lowSpace.lend(1, write), /full/);
+  assert.equal(writes, 3);
+});
+
+Deno.test("nothing fits for certain while a member is low, short of files or has not reported, or in a new term", () => {
+  const measures = (ofB: object, files = Infinity, term = 1) => {
+    const { lowSpace, seen, raft, refusal } = setUp(9 * MIB, 9 * MIB, 9 * MIB);
+    Object.assign(Object.assign(raft.peers[0]!, ofB).room, { files });
+    lowSpace.tick();
+    raft.term = term;
+    refusal(1);
+    return seen.reports.length > 1;
+  };
+  assert.deepEqual([measures({}), measures({}, 8192), measures({}, 8191), measures({}, 8192, 2)], [
+    false,
+    false,
+    true,
+    true,
+  ]);
+  for (const ofB of [{ reportedDisk: "low" }, { reportedDisk: "full" }, { hasReportedRoom: false }]) {
+    assert.ok(measures(ofB));
+  }
+});
+
+Deno.test("a member is spared as soon as proposals have used up its room, and a follower refuses nothing", () => {
+  const { lowSpace, seen, raft, refusal } = setUp(9 * MIB, 9 * MIB, 2 * MIB);
+  lowSpace.proposed(6, { kind: "message", bytes: 2 * MIB }, []);
+  assert.deepEqual(seen.spared, ["c"]);
+  raft.peers[1]!.state = "snapshot";
+  lowSpace.tick();
+  assert.deepEqual(seen.spared, [], "a snapshot replaces those entries");
+  raft.role = "follower";
+  assert.equal(refusal(99 * MIB), undefined);
+});

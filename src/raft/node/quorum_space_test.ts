@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { fits, type WriteClass } from "../../protocol/disk_budget.ts";
-import { type MemberDisk, membersToSpare, voterWithoutRoom } from "./quorum_space.ts";
+import { betterLeader, type MemberDisk, membersToSpare, voterWithoutRoom } from "./quorum_space.ts";
 import { SpaceLedger } from "./space_ledger.ts";
 
 const CLASSES: readonly WriteClass[] = ["channel", "message", "addition", "reader", "removal", "copy"];
@@ -44,4 +44,16 @@ Deno.test("the unreported writes to one channel count as one new slice", () => {
     ledger.add(index, 0, [{ kind: "publish", channel: "ab"[index % 2] } as never]);
   }
   assert.deepEqual([0, 1, 49, 50].map((index) => ledger.filesAfter(index)), [14, 6, 3, 0]);
+});
+
+Deno.test("only a voter that stores entries counts towards a quorum with room", () => {
+  const [able, demand] = [{ ...member("b", 500), disk: "ok" }, { kind: "message", bytes: 1 }] as const;
+  const lacking = (b: Partial<MemberDisk>) => voterWithoutRoom([{ ...able, ...b }, member("c", -60)], 2, demand);
+  assert.deepEqual([lacking({}), lacking({ room: undefined })], [undefined, undefined]);
+  assert.deepEqual([lacking({ voter: false }), lacking({ state: "snapshot" })], ["c", "c"]);
+  assert.deepEqual([lacking({ disk: "full" }), lacking({ disk: "low", room: undefined })], ["b", "b"]);
+  assert.deepEqual(membersToSpare([{ ...able, disk: "full" }, member("c", -60)], 2, 3), []);
+  assert.deepEqual([50, 51].map((backlog) => membersToSpare([member("c", -300, backlog)], 2, 3)), [[], ["c"]]);
+  const better = (c: Partial<MemberDisk>) => betterLeader([able, { ...able, id: "c", ...c }], 2, demand);
+  assert.deepEqual([better({}), better({ room: room(501) }), better({ state: "probe" })], ["b", "c", undefined]);
 });

@@ -45,3 +45,23 @@ Deno.test("the tick interval stays below the pause that counts as a stall", asyn
   assert.equal(ticks, 10);
   ticker.stop();
 });
+
+Deno.test("an alert lasts 500 ms, and neither an alert nor work postpones a tick or starts a second timer", async () => {
+  const [clock, ticks] = [new VirtualClock(), [] as number[]];
+  const ticker = new Ticker(clock, 1_000, 400, () => (ticks.push(clock.now()), "idle"));
+  ticker.alert();
+  assert.equal(clock.nextAt, undefined);
+  ticker.start();
+  await clock.advance(600);
+  assert.deepEqual(ticks.splice(0).slice(-3), [490, 500, 600]);
+  for (const raise of ["hurry", "hurry", "alert", "alert"] as const) {
+    ticker[raise]();
+    await clock.advance(raise === "hurry" ? 20 : 5);
+  }
+  assert.deepEqual(ticks.splice(0), [630, 650]);
+  await clock.advance(600);
+  assert.deepEqual([ticks.length, ticks.at(-1)], [51, 1250]);
+  ticker.stop();
+  ticker.hurry();
+  assert.equal(clock.nextAt, undefined);
+});
