@@ -66,3 +66,26 @@ Deno.test("membership changes and leadership transfers are never delayed", () =>
   settle(a, b, c);
   assert.equal(c.raft.role, "leader");
 });
+
+/** Commits an entry, and returns how many entries the third node then lacks. */
+function lagAfterEntry(nodes: [Node, Node, Node]): number {
+  nodes[0].raft.propose("operations", [bytes(1)]);
+  settle(...nodes);
+  return nodes[0].raft.lastIndex - nodes[2].raft.lastIndex;
+}
+
+Deno.test("a delayed follower lacks 48 entries at most, for three ticks from the first of them", () => {
+  const nodes = relaxed();
+  assert.deepEqual(Array.from({ length: 50 }, () => lagAfterEntry(nodes)).slice(46), [47, 48, 0, 1]);
+  const lagAfter = (ticks: number) => (nodes[0].tick(ticks), settle(...nodes), lagAfterEntry(nodes));
+  assert.deepEqual([lagAfter(2), lagAfter(1), lagAfter(2), lagAfter(1)], [2, 1, 2, 1]);
+});
+
+Deno.test("the fastest follower is determined again after a hundred ticks, or when its disk is slow", () => {
+  for (const [ticks, disk, lag] of [[99, "ok", 1], [100, "ok", 0], [20, "slow", 0]] as const) {
+    const nodes = relaxed();
+    nodes[1].raft.setDisk(disk);
+    for (let i = 0; i < ticks; i++) nodes[0].tick(1), settle(...nodes);
+    assert.equal(lagAfterEntry(nodes), lag);
+  }
+});
