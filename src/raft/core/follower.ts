@@ -32,7 +32,8 @@ export class Follower implements Role {
     if (state.now < Math.max(this.#earliest, state.contact + this.#electionTimeout)) return;
     this.#earliest = state.now + this.#electionTimeout;
     state.campaign("pre-vote");
-    if (state.role === this) this.#forgetLeader();
+    // The short timeout of a start may end between two heartbeats.
+    if (state.role === this && !state.leaderIsAlive) this.#forgetLeader();
   }
 
   /** A node that may not campaign forgets the silent leader, so that the membership watch surveys the cluster. */

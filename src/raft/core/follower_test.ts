@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { stateOf, summaryOf } from "../../../tests/support/raft/core_nodes.ts";
+import { PlayedNode } from "../../../tests/support/raft/played_peers.ts";
 import type { CoreOptions } from "./core_options.ts";
 import { Follower } from "./follower.ts";
 import type { Message } from "./messages.ts";
@@ -73,4 +74,10 @@ Deno.test("a follower campaigns after its timeout, which a hint shortens and a s
   assert.deepEqual(campaigns(() => {}), [25, 45]);
   assert.deepEqual([3, 30].map((ticks) => campaigns((follower) => follower.campaignWithin(ticks))[0]), [8, 25]);
   assert.deepEqual([3, 30].map((ticks) => campaigns((follower) => follower.delay(ticks))[0]), [25, 35]);
+});
+
+Deno.test("a restarted learner keeps its leader between heartbeats, and forgets it after the heartbeat timeout", () => {
+  const learner = new PlayedNode("Abc");
+  learner.hear("b", "heartbeat");
+  assert.equal(learner.ticksUntil(() => learner.raft.leader === ""), 120);
 });
