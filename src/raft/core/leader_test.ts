@@ -282,3 +282,53 @@ Deno.test("a failed or stale read from disk sends no entries, and is repeated af
   a.hear("c", "append reply", { match: 1 });
   assert.equal(fetched([2, 1], [3, 1]), "append c, append c");
 });
+
+Deno.test("a read round goes to the follower that has replied first to the newest heartbeats", () => {
+  const a = new PlayedNode().lead();
+  a.tick(12);
+  const askedAfter = (...replies: [string, number][]) => {
+    for (const [id, round] of replies) a.hear(id, "heartbeat reply", { round });
+    const read = a.raft.read();
+    const { round, voters } = a.raft.startReadRound(() => true)!;
+    assert.deepEqual(a.raft.confirmRound(voters[0]!, `${voters[0]}0`, 2, round), [{ read, index: 4 }]);
+    return voters;
+  };
+  assert.deepEqual([askedAfter(["b", 1]), askedAfter(["c", 2], ["b", 2]), askedAfter(["b", 1])], [["b"], ["c"], ["c"]]);
+  assert.equal(a.raft.startReadRound(() => true), undefined);
+});
+
+Deno.test("a read that is in its round fails with the leadership", () => {
+  const a = new PlayedNode().lead();
+  a.raft.read();
+  assert.equal(routes(a.output()), "heartbeat b, heartbeat c");
+  a.hear("b", "heartbeat", { term: 3 });
+  assert.deepEqual(a.readies.flatMap(({ reads }) => reads), [{ read: 1, index: undefined }]);
+});
+
+Deno.test("a sole voter renews its lease at each tick, and confirms a read without a reply", () => {
+  const a = new PlayedNode("a");
+  a.tick(70);
+  assert.deepEqual([a.raft.leaseUntil, a.raft.quorum], [115, 1]);
+  a.raft.read();
+  a.perform();
+  assert.deepEqual(a.readies.at(-1)!.reads, [{ read: 1, index: 4 }]);
+});
+
+Deno.test("a learner that has caught up before the term is committed is promoted at the next tick or reply", () => {
+  for (const next of [(a: PlayedNode) => a.tick(1), (a: PlayedNode) => a.hear("d", "heartbeat reply")]) {
+    const a = new PlayedNode("abcD").lead("db");
+    assert.deepEqual([a.raft.voters, (next(a), a.raft.voters)], [3, 4]);
+  }
+});
+
+Deno.test("a new leader yields to the named successor within 500 ticks of its naming, and only once", () => {
+  for (const [successor, age, yields] of [["c", 499, true], ["c", 500, false], ["a", 200, false]] as const) {
+    const a = new PlayedNode().follow("b");
+    a.hear("b", "heartbeat", { successor });
+    const named = a.now;
+    a.lead();
+    live(a, named + age - a.now);
+    assert.deepEqual([a.raft.yield(), a.raft.yield()], [yields, false]);
+    assert.deepEqual(fieldsOf(a.output(), "to", "unfinished"), yields ? ["c", true] : []);
+  }
+});

@@ -55,3 +55,31 @@ Deno.test("noticeOnce() raises a notice once and remembers a bounded number of s
   for (let i = 0; i < 3_000; i++) outbox.noticeOnce(`subject ${i % 2_000}`, { kind: "removed", index: i });
   assert.equal(outbox.take(log, []).notices.length, 1_000);
 });
+
+Deno.test("each kind of output makes one Ready, and a restart of the log replaces a compaction", () => {
+  const outputs: ((outbox: Outbox) => unknown)[] = [
+    (outbox) => outbox.save({ term: 1, vote: "" }),
+    (outbox) => outbox.restartLog(5, 1),
+    (outbox) => outbox.cutLog(1),
+    (outbox) => outbox.send(message),
+    (outbox) => outbox.fetch({ purpose: "", from: 1, to: 1, maxBytes: 1 }),
+    (outbox) => outbox.install("b", { index: 5, term: 1, membership: none, identity: "" }),
+    (outbox) => outbox.changeRole({ role: "follower", term: 1, leader: "" }),
+    (outbox) => outbox.resolveRead({ read: 1, index: 1 }),
+    (outbox) => outbox.changeMembership(none),
+    (outbox) => outbox.learnIdentity("x"),
+    (outbox) => outbox.notice({ kind: "removed", index: 1 }),
+  ];
+  const { outbox, log } = setUp();
+  for (const [i, output] of outputs.entries()) {
+    output(outbox);
+    const seen = [outbox.hasReady(log), outbox.take(log, []).ticket, outbox.hasReady(log)];
+    assert.deepEqual(seen, [true, i < 3 ? i + 1 : 0, false], String(output));
+  }
+  outbox.cutLog(1);
+  outbox.restartLog(5, 1);
+  assert.equal(outbox.take(log, []).cutThrough, 0);
+  outbox.send(message);
+  outbox.resolveRead({ read: 1, index: 1 });
+  assert.deepEqual([outbox.takeMessages().length, outbox.takeReads().length, outbox.hasReady(log)], [1, 1, false]);
+});
