@@ -271,3 +271,30 @@ Deno.test("a Go server's log is refused if it is another node's, newer than this
   await assert.rejects(start("open", {}), /has begun to take over, is gone/);
   assert.ok((await start("open", { ...goServer("a").options, ...storeOf(OTHER) })).predecessor);
 });
+
+Deno.test("a repaired vote is reported, and a log may end at its commit index or at the snapshot", async () => {
+  for (const [commit, index] of [[3, 4], [4, 3]] as const) {
+    const { files } = await used((each) => (each.wal.mark(commit), snapshot(each, index)));
+    files.rot("/raft/t/vote", 0);
+    const directory = open(files);
+    assert.equal(directory.stateLoss, undefined);
+    assert.match(reportOf(directory), /disagreed: one of the two copies in \/raft\/t\/vote was corrupt/);
+  }
+});
+
+Deno.test("a node without state reports whether it founds or joins a cluster, and a report retains 100 losses", () => {
+  const directory = open(new MemoryFiles());
+  directory.reportBeginning();
+  directory.beginCluster({ founders: ["a", "b"], term: 0 });
+  directory.reportBeginning();
+  assert.match(reportOf(directory), /asks to join its cluster\ndone: this node founds a cluster of a, b$/);
+  for (let i = 0; i < 101; i++) directory.report.lost(`${i}`);
+  assert.deepEqual([directory.report.losses.length, reportOf(directory)], [100, ""]);
+});
+
+Deno.test("the default path escapes a node ID that is not a portable name, unless its log is there already", () => {
+  const files = new MemoryFiles();
+  assert.notEqual(open(files, { logPath: "", nodeId: "a:1" }).logPath, "t/a:1");
+  files.makeDirectory("t/b:1/t");
+  assert.equal(open(files, { logPath: "", nodeId: "b:1" }).logPath, "t/b:1");
+});

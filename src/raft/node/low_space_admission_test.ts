@@ -138,3 +138,14 @@ Deno.test("a member is spared as soon as proposals have used up its room, and a 
   raft.role = "follower";
   assert.equal(refusal(99 * MIB), undefined);
 });
+
+Deno.test("the members are reviewed when proposals reach what certainly fits, and not before", () => {
+  const { lowSpace, raft } = setUp(9 * MIB, 9 * MIB, 2 * MIB);
+  let reviews = 0;
+  raft.spare = (ids) => (reviews++, ids);
+  const reviewsAfter = (
+    index: number,
+    bytes: number,
+  ) => (lowSpace.proposed(index, { kind: "message", bytes }, []), reviews);
+  assert.deepEqual([reviewsAfter(6, MIB - 1), reviewsAfter(7, 1)], [0, 1]);
+});

@@ -314,3 +314,14 @@ Deno.test("a node that stops during a turn does no further work, and retries no 
     assert.deepEqual([work.length, names(/turned|failed/), clock.nextAt], [1, "", undefined]);
   }
 });
+
+Deno.test("a turn that reads from the log ends after a time slice", async () => {
+  const { clock, core, work, perform } = await setUp("leader");
+  let now = 0;
+  clock.now = () => now;
+  Object.assign(core, { fetched: () => now++ });
+  const ready = { fetches: [{ purpose: "b", from: 1, to: 1, maxBytes: 1 }] };
+  work.push(ready, ready);
+  perform(ready);
+  assert.deepEqual([now, work.length], [2, 1]);
+});
