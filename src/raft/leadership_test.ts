@@ -3,7 +3,7 @@ import { VirtualClock } from "../../tests/support/virtual/virtual_clock.ts";
 import { Leadership } from "./leadership.ts";
 
 /** A leader in term 1. Its replica and its core record their calls with the time. */
-function setUp() {
+function setUp(overrides: object = {}) {
   const [clock, calls] = [new VirtualClock(), [] as string[]];
   const record = <T>(name: string, result?: T) => (value: unknown = "") => (
     calls.push(`${clock.now()} ${name} ${value}`.trim()), result
@@ -23,9 +23,10 @@ function setUp() {
     stopped: () => false,
     replies: (id: string) => new Promise((resolve) => clock.wakeAt(clock.now() + 10, () => resolve(id !== "x"))),
     failed: assert.ifError,
+    ...overrides,
   } as never);
   const after = async (time: number) => (await clock.advance(time), calls.splice(0));
-  return { clock, raft, time, leadership, record, after };
+  return { clock, raft, time, replica, leadership, record, after };
 }
 
 Deno.test("a new leader serves once per term, after it has heard the clocks, and stops before its proposals fail", async () => {
@@ -72,4 +73,36 @@ Deno.test("a transfer needs a target that replies and has buffered, and ends wit
   leadership.roleChange({ role: "follower", term: 2, leader: "" });
   await handedOver;
   assert.equal(clock.nextAt, undefined);
+});
+
+Deno.test("a leader that is deposed before it has heard the clocks does not serve", async () => {
+  const { time, leadership, after } = setUp();
+  Object.assign(time, { isCurrent: false, surveyQuorum: () => Promise.resolve(void leadership.end()) });
+  leadership.turned(true);
+  assert.deepEqual(await after(0), ["0 serve true", "0 follow", "0 serve false", "abandon"]);
+});
+
+Deno.test("a replica that cannot lead fails the node", async () => {
+  const errors: unknown[] = [];
+  const { replica, leadership, after } = setUp({ failed: (error: unknown) => errors.push(error) });
+  Object.assign(replica, { lead: () => Promise.reject("broken") });
+  leadership.turned(true);
+  await after(0);
+  assert.deepEqual(errors, ["broken"]);
+});
+
+Deno.test("a leader serves only after a pending import, which ends when it steps down", async () => {
+  for (const isImported of [true, false]) {
+    const seen = { steps: 0, isOver: () => true };
+    const inheritance = {
+      isOpen: true,
+      stepDown: () => seen.steps++,
+      complete: ({ isOver }: typeof seen) => (seen.isOver = isOver, Promise.resolve(isImported)),
+    };
+    const { leadership, after } = setUp({ inheritance, network: {}, follow: () => seen.steps++ });
+    leadership.turned(true);
+    assert.deepEqual([(await after(0)).includes("0 lead true"), seen.isOver()], [isImported, false]);
+    leadership.end();
+    assert.deepEqual([seen.steps, seen.isOver()], [2, true]);
+  }
 });
