@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
+import { FileFailed } from "../../ports/files.ts";
+import { MessagesUnreadable } from "../../ports/store.ts";
 import { type BulkRequest, encodeRequest, readReply } from "./bulk_format.ts";
 import { BulkService } from "./bulk_service.ts";
 import { digestOf } from "./message_digest.ts";
@@ -17,9 +19,9 @@ const replica = {
 };
 
 /** A node at index 5 whose replies hold 2,048 bytes. It has snapshot 4 of term 1, with 3,000 bytes. */
-function setUp() {
+function setUp(overrides: object = {}) {
   const clock = new VirtualClock();
-  const seen = { stateIndex: 5, view: "none", images: 0, replies: [] as Uint8Array[], handle(_: object) {} };
+  const seen = { stateIndex: 5, view: "none", images: 0, ended: 0, replies: [] as Uint8Array[], handle(_: object) {} };
   const service = new BulkService({
     ...{ clock, replica, clusterId: "t", nodeId: "a", identity: () => "i", work: () => 0 },
     stateIndex: () => seen.stateIndex,
@@ -30,9 +32,10 @@ function setUp() {
     },
     bus: {
       maxPayload: 4096,
-      subscribe: (_: string, handle: () => void) => (seen.handle = handle, { unsubscribe() {} }),
+      subscribe: (_: string, handle: () => void) => (seen.handle = handle, { unsubscribe: () => seen.ended++ }),
       publish: (_: Uint8Array, reply: Uint8Array) => seen.replies.push(reply),
     },
+    ...overrides,
   } as never);
   /** Returns the reply's status, its first number, and how many bytes follow. */
   const ask = async (request: BulkRequest, clusterId = "t", identity = "i") => {
@@ -42,7 +45,7 @@ function setUp() {
     return seen.replies.splice(0).map(readReply)
       .map(({ status, body }) => body.done ? status : `${status} ${body.number()} ${body.rest().length}`).join();
   };
-  return { seen, service, ask };
+  return { clock, seen, service, ask };
 }
 
 Deno.test("a node tells what it holds of a channel only if its state or its log can tell", async () => {
@@ -87,4 +90,52 @@ Deno.test("a reply has the messages that fit into its limit, and names the next 
 Deno.test("the digest of messages does not change, because nodes of different releases compare it", async () => {
   const from = 2 ** 32 + 1;
   assert.deepEqual(await digestOf(replica, "foo", from, from + 1, Infinity), { next: from + 2, digest: 2_077_101_489 });
+});
+
+const MESSAGES = { what: "messages", channel: "foo", incarnation: 3, from: 2, to: 5, max: 9999 } as const;
+
+Deno.test("a reply ends before an unreadable message, and calls the first one corrupt only if that is permanent", async () => {
+  const lost = new MessagesUnreadable(2, 2, "");
+  const passing = new MessagesUnreadable(2, 2, "", { cause: new FileFailed("other", "", "") });
+  const cases = [[0, lost, "corrupt"], [0, passing, "ok 2 0"], [1, lost, "ok 3 499"], [1, new Error(), ""]] as const;
+  for (const [count, error, reply] of cases) {
+    const read = (channel: string, from: number, _to: number, max: number, visit: Visit) => {
+      replica.readMessages(channel, from, from + count - 1, max, visit);
+      throw error;
+    };
+    const readLater = (...range: Parameters<typeof read>) => Promise.resolve().then(() => read(...range));
+    for (const readMessages of [read, readLater]) {
+      assert.equal(await setUp({ replica: { ...replica, readMessages } }).ask(MESSAGES), reply);
+    }
+  }
+});
+
+Deno.test("a message above the limit of a reply is sent alone", async () => {
+  const readMessages = (_: string, from: number, __: number, ___: number, visit: Visit) => {
+    while (visit(from, new Uint8Array(2000), 0, 2000)) from++;
+    return from;
+  };
+  assert.equal(await setUp({ replica: { ...replica, readMessages } }).ask({ ...MESSAGES, max: 1 }), "ok 3 2003");
+});
+
+Deno.test("while clients are served, a chunk waits for the one before it, and none follows the close", async () => {
+  let work = 0;
+  const { clock, seen, service, ask } = setUp({ work: () => work++ });
+  assert.equal(await ask({ what: "holding", channel: "foo", incarnation: 3 }), "ok 1 1");
+  assert.deepEqual([await ask({ ...MESSAGES, what: "digest", max: 1e6 }), await ask(MESSAGES)], ["ok 6 4", ""]);
+  assert.equal(clock.nextAt, 1000 / 256, "the digest has covered at most 64 KiB");
+  await clock.advance(clock.nextAt!);
+  assert.equal(seen.replies.splice(0).length, 1);
+  assert.equal(await ask(MESSAGES), "");
+  service.close();
+  await clock.advance(100);
+  assert.deepEqual([seen.replies, seen.ended], [[], 1]);
+});
+
+Deno.test("a snapshot that cannot be read gets no reply, and is not pinned", async () => {
+  const { service, ask } = setUp({ snapshots: { has: () => true, image: () => Promise.reject(new Error()) } });
+  assert.deepEqual([await ask({ what: "snapshot", index: 4, term: 1, offset: 0, max: 1 }), service.pinned], [
+    "",
+    undefined,
+  ]);
 });

@@ -118,3 +118,16 @@ Deno.test("the deletion of a channel with the longest name that a SQL store allo
   const wal = logOf(made(name), deleted(name, 1));
   assert.equal(new ChannelLifetimes(() => wal).deletion(name, 1), 2);
 });
+
+Deno.test("a compaction forgets the deletions up to the new base, and no entry is read twice", () => {
+  const wal = logOf(made("foo"), deleted("foo", 1), made("foo"), deleted("foo", 3));
+  const [view, reads] = [{ baseIndex: 0 }, [] as number[]];
+  const compacting = Object.assign(view, {
+    ...{ lastIndex: 4, term: () => 1, kind: () => 0, bytesBetween: () => 5 * 1024 },
+    read: (from: number, to: number) => (reads.push(from), wal.read(from, to, 0)),
+  });
+  const lifetimes = new ChannelLifetimes(() => compacting as never);
+  const deletionsAfter = (base: number) => (view.baseIndex = base, [1, 3].map((id) => lifetimes.deletion("foo", id)));
+  assert.deepEqual([1, 2, 4].map(deletionsAfter), [[2, 4], [undefined, 4], [undefined, undefined]]);
+  assert.deepEqual([reads, lifetimes.view("foo", 4, 0)], [[2, 3, 4], "unclear"]);
+});

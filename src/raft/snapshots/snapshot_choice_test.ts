@@ -53,3 +53,10 @@ Deno.test("many channels are counted, not listed", () => {
   const { done } = chooseSnapshot([snapshot(9)], 9, true, () => lacks)!;
   assert.match(done, /channel "c19": message 1, and 5 more channels$/);
 });
+
+Deno.test("twenty channels are all named, and a snapshot at the log's base is usable", () => {
+  const lacks = Array.from({ length: 20 }, (_, i) => ({ channel: `c${i}`, from: 1, to: 1 }));
+  assert.match(chooseSnapshot([snapshot(9)], 9, true, () => lacks)!.done, /channel "c19": message 1$/);
+  assert.equal(chooseSnapshot(FOUND, 120, false, holding(125))!.snapshot, FOUND[1]);
+  assert.match(chooseSnapshot(FOUND, 0, true, holding(0))!.done, /applied again from its beginning on/);
+});

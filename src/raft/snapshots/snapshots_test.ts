@@ -68,3 +68,45 @@ Deno.test("a large encrypted snapshot is sealed and opened in steps, and is sent
   assert.equal(pauses, 4 * 4 + 5 * 4, "read, checksum, decryption, checksum and copy");
   assert.equal(payloadChecksum(snapshots.read(7, 1).state), payloadChecksum(large.state));
 });
+
+Deno.test("a snapshot that reads back differently is discarded, and every file is closed", async () => {
+  const files = new MemoryFiles();
+  const open = files.open.bind(files);
+  let opened = 0;
+  files.open = (path, options) => {
+    const file = open(path, options);
+    const close = file.close.bind(file);
+    opened++;
+    return Object.assign(file, { close: () => (opened--, close()) });
+  };
+  const snapshots = new Snapshots(files, "/snapshots", { clusterId: "test", keep: 1 });
+  await snapshots.write({ mark: markOf(10), state }, () => undefined);
+  files.onSync = (done) => (done(), files.rot("/snapshots/1-20.snapshot.new", 0));
+  await assert.rejects(snapshots.write({ mark: markOf(20), state }, () => undefined), /reads back differently/);
+  assert.deepEqual(files.list("/snapshots").map(({ name }) => name), ["1-10.snapshot"]);
+  await snapshots.image(10, 1);
+  assert.deepEqual([snapshots.read(10, 1).state, opened], [state, 0]);
+});
+
+Deno.test("a written snapshot survives a power loss, and removes the partial transfers that it covers", async () => {
+  const files = new MemoryFiles();
+  const open = (on: MemoryFiles) => new Snapshots(on, "/snapshots", { clusterId: "test", keep: 1 });
+  const snapshots = open(files);
+  for (const index of [10, 11]) files.open(`/snapshots/1-${index}.partial`, { mode: "create" }).close();
+  await snapshots.write({ mark: markOf(10), state }, () => undefined);
+  assert.deepEqual(files.list("/snapshots").map(({ name }) => name).sort(), ["1-10.snapshot", "1-11.partial"]);
+  assert.deepEqual(open(files.afterCrash(() => 0)).read(10, 1).state, state);
+});
+
+Deno.test("an encrypted snapshot refuses the start without its key, and does not count as corrupt", async () => {
+  const files = new MemoryFiles();
+  const open = (key?: number) => {
+    const seal = key === undefined
+      ? key
+      : logSeal({ key: Uint8Array.of(key), cipher: "", random: new SeededRandom(1) });
+    return new Snapshots(files, "/snapshots", { clusterId: "test", keep: 1, seal });
+  };
+  await open(1).write({ mark: markOf(10), state }, () => undefined);
+  assert.throws(() => open().sound(() => {}), /is encrypted, and no key is given/);
+  assert.throws(() => open(2).sound(() => {}), /cannot be decrypted/);
+});
