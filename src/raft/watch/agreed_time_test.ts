@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { presence, scriptedDiscovery } from "../../../tests/support/raft/presences.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { nanosFromMillis } from "../../protocol/units.ts";
-import { AgreedTime } from "./agreed_time.ts";
+import { AgreedTime, announcedReport } from "./agreed_time.ts";
 
 const HOUR = 3_600_000;
 
@@ -11,7 +12,7 @@ function nodeOf(voters: string, own = 0) {
   const start = clock.wall();
   const truth = () => Number(start / 1_000_000n) + clock.now();
   clock.shiftWall(nanosFromMillis(own));
-  const discovery = { survey: () => Promise.resolve(new Map()) };
+  const discovery = scriptedDiscovery(clock);
   const time = new AgreedTime({ clock, self: "a", discovery, voters: () => [...voters] });
   const error = () =>
     time.bounds && Object.values(time.bounds).map((each) => Math.round(Number(each - start) / 1e7) * 10 + 0);
@@ -22,7 +23,7 @@ function nodeOf(voters: string, own = 0) {
     for (const [nodeId, by] of Object.entries(clocks)) time.heard({ nodeId, wall: wall + by, time: 0 }, askedAt);
     return error();
   };
-  return { clock, time, truth, error, survey };
+  return { clock, discovery, time, truth, error, survey };
 }
 
 Deno.test("the time is the majority's, whichever minority is wrong in whichever direction", async () => {
@@ -57,4 +58,58 @@ Deno.test("neither late replies nor a clock that was wrong earlier move the time
   assert.equal(time.isCurrent, false);
   assert.deepEqual(await survey({ c: 0 }), [0, 0]);
   assert.deepEqual(await survey({ b: HOUR, c: 0 }), [HOUR, HOUR]);
+});
+
+Deno.test("a node surveys the clocks every ten seconds, and within a second after its own has jumped", async () => {
+  const { clock, discovery, time } = nodeOf("a");
+  time.start();
+  await clock.advance(11_500);
+  clock.shiftWall(nanosFromMillis(-1001));
+  await clock.advance(1500);
+  time.stop();
+  assert.deepEqual([discovery.surveys.map(([at]) => at), clock.nextAt], [[0, 10_000, 12_000], undefined]);
+});
+
+Deno.test("the time is current for twenty seconds, unless this node's clock moves by more than a second", async () => {
+  const { clock, time, truth } = nodeOf("a");
+  assert.deepEqual([time.isCurrent, await time.surveyQuorum(), time.announced], [false, true, truth()]);
+  const isCurrentAfter = (shift: number) => (clock.shiftWall(nanosFromMillis(shift)), time.isCurrent);
+  assert.deepEqual([1000, 1, -2001, -1, 1001].map(isCurrentAfter), [true, false, true, false, true]);
+  await clock.advance(19_999);
+  assert.equal(time.isCurrent, true);
+  await clock.advance(1);
+  assert.equal(time.isCurrent, false);
+});
+
+Deno.test("only voters count towards the quorum of a survey, and a reply without a clock gives no time", async () => {
+  for (const [id, isQuorum] of [["b", true], ["stranger", false]] as const) {
+    const { clock, discovery, time } = nodeOf("abc");
+    discovery.present.push(presence(id));
+    time.heard(presence(id), 0);
+    const result = time.surveyQuorum();
+    await clock.advance(1000);
+    assert.deepEqual([await result, time.bounds], [isQuorum, undefined]);
+  }
+});
+
+Deno.test("clocks within one second of each other give a certain time", () => {
+  for (const [by, isCertain] of [[999, true], [1000, false]] as const) {
+    const { time, truth } = nodeOf("abc");
+    time.heard({ nodeId: "b", wall: truth() + by, time: 0 }, 0);
+    assert.equal(time.announced, isCertain ? truth() : 0);
+  }
+});
+
+Deno.test("a member's trusted time counts only if its process is older than this one", async () => {
+  const { clock, time } = nodeOf("abcd");
+  await clock.advance(100);
+  const report = announcedReport({ trusted: nanosFromMillis(5000), steps: "s" }, 90);
+  time.reported(presence("b", { ...report, age: 101 }), 90);
+  time.reported(presence("c", { ...report, age: 100 }), 90);
+  time.reported(presence("d", { ...announcedReport(undefined, 90), age: 101 }), 90);
+  assert.deepEqual(time.reports, [
+    { trusted: nanosFromMillis(5001), steps: "s", startedAt: -1 },
+    { trusted: undefined, steps: "s", startedAt: 0 },
+    { trusted: undefined, steps: "", startedAt: -1 },
+  ]);
 });

@@ -74,3 +74,33 @@ Deno.test("the leader groups the members by the settings in which they differ, t
     assert.deepEqual(alarms.differences, leader === "a" ? [{ setting: "limits", groups: [["b", "c"], ["a"]] }] : []);
   }
 });
+
+Deno.test("an examination is announced at once, and the routes that it finds broken are shown for five seconds", async () => {
+  const { clock, alarms } = setUp("a");
+  assert.equal(alarms.told, "");
+  const examined = alarms.examine(Promise.resolve(["x"]));
+  const { asked } = JSON.parse(alarms.told);
+  for (const [id, unheard] of [["b", ["c"]], ["c", []]] as const) {
+    alarms.heard(presence(id, { operations: 5, findings: JSON.stringify({ completed: asked, unheard }) }));
+  }
+  await clock.advance(20 + 4999);
+  assert.deepEqual(await examined, ["x"]);
+  assert.deepEqual(alarms.present.alarms, ['node "b" cannot reach node "c", although the leader can']);
+  await clock.advance(1);
+  assert.deepEqual(alarms.present.alarms, []);
+});
+
+Deno.test("a follower reports that it has completed an examination, also without a problem", async () => {
+  const { clock, discovery, alarms, hear } = setUp("b");
+  discovery.present.push(presence("b"), presence("c"));
+  hear("b", { asked: 7 });
+  await clock.settle();
+  assert.deepEqual(JSON.parse(alarms.told), {
+    alarms: [],
+    failure: "",
+    silent: [],
+    asked: 0,
+    completed: 7,
+    unheard: [],
+  });
+});
