@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
-import { Discovery, Presence } from "./discovery.ts";
+import { Discovery, drawIdentity, Presence, younger } from "./discovery.ts";
 
 function pair() {
   const clock = new VirtualClock();
@@ -76,4 +76,31 @@ Deno.test("a late reply prolongs the next surveys, up to a limit, until the repl
     [1, 150],
   ]);
   assert.deepEqual([await survey(4_000), await survey(4_000)], [[0, 150], [0, 3_000]]);
+});
+
+Deno.test("a survey ends with the reply that suffices and leaves no timer, and later replies are not reported", async () => {
+  const { clock, net, heard, a } = pair();
+  const enough = a.survey(200, (found) => found.size > 0);
+  await clock.settle();
+  assert.deepEqual([(await enough).size, clock.nextAt], [1, undefined]);
+  heard.length = 0;
+  net.delay = () => 150;
+  void a.survey(200, undefined, 200);
+  await clock.advance(400);
+  assert.deepEqual(heard, ["a boot-a 0123456789abcdef"]);
+});
+
+Deno.test("an announcement gets no reply", async () => {
+  const { clock, net, heard, a } = pair();
+  const senders: string[] = [];
+  net.onSend = (from) => void senders.push(from);
+  a.tell();
+  await clock.settle();
+  assert.deepEqual([heard, senders], [["a boot-a 0123456789abcdef"], ["a"]]);
+});
+
+Deno.test("an identity is its time of creation and random digits, and the later one is younger", () => {
+  const [first, second] = [255, 256].map((time) => drawIdentity(time, (bytes) => bytes.fill(1))) as [string, string];
+  assert.equal(first, `0000000000ff${"01".repeat(10)}`);
+  assert.deepEqual([younger(second, first), younger(first, second), younger(first, first)], [true, false, false]);
 });
