@@ -63,3 +63,28 @@ Deno.test("announcements of non-members are limited and never displace a member'
   members.add("n0").add("n999");
   assert.deepEqual(["a", "n0", "n999"].map((id) => announcements.of(id)?.operations), [1, undefined, 2]);
 });
+
+Deno.test("the last 256 processes and non-members are known, each process since it was first heard", () => {
+  let areMembers = false;
+  const announcements = new Announcements({ has: () => areMembers });
+  const hear = (nodeId: string, boot: string, now: number) => {
+    announcements.heard(announcement(nodeId, "", 1));
+    announcements.heardProcess({ nodeId, boot }, now);
+  };
+  for (let i = 0; i < 256; i++) hear(`n${i}`, "first", i);
+  hear("n0", "second", 300);
+  hear("n0", "second", 400);
+  hear("last", "first", 500);
+  areMembers = true;
+  const ids = ["n0", "n1", "n2"];
+  assert.deepEqual(ids.map((id) => announcements.knownSince(id)), [300, undefined, 2]);
+  assert.deepEqual(ids.map((id) => announcements.of(id)?.operations), [1, undefined, 1]);
+});
+
+Deno.test("a sender without an announcement causes a survey every 200 ms at most", () => {
+  const announcements = new Announcements({ has: (id) => id === "member" });
+  const needs = (id: string, now: number) => announcements.needsSurvey(id, { now: () => now });
+  for (const id of ["member", "other"]) announcements.heard(announcement(id, "", 1));
+  assert.deepEqual([needs("member", 0), needs("other", 0)], [false, false]);
+  assert.deepEqual([0, 199, 200].map((now) => needs("unknown", now)), [true, false, true]);
+});

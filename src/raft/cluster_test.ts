@@ -7,6 +7,7 @@ import { Text } from "../protocol/errors.ts";
 import { OPERATIONS_VERSION } from "../protocol/features.ts";
 import { readMember } from "./members/mod.ts";
 import type { RaftOptions } from "./mod.ts";
+import { nodeSubject } from "./wire/mod.ts";
 
 /** A cluster of one node that has not started yet. `subjects` are its open subscriptions. */
 function single(options: Partial<RaftOptions> = {}) {
@@ -221,4 +222,42 @@ Deno.test("a leader prepares its state before it answers a follower's read, and 
   await cluster.clock.until(() => leader.journal.role !== "Leader", 2000);
   assert.equal(await cluster.done(confirmed, 0), false);
   await cluster.clock.until(() => leader.journal.role === "Candidate", 5000);
+});
+
+Deno.test("a member whose state differs from the others' stops, and is renewed at its next start", async () => {
+  const cluster = new TestCluster();
+  for (const { name, replica } of cluster.trio()) Object.assign(replica, { digest: name === "c" ? 2 : 1 });
+  const { files } = cluster.nodes.get("c")!;
+  await cluster.clock.until(() => cluster.alive.length < 3, 5000);
+  assert.match(cluster.nodes.get("c")!.fatal!, /^the state of this .*: this node stops\. Started again, it sets/);
+  assert.equal(readMember(files.afterKill(), "/raft/test/member")!.renewal, "due");
+});
+
+Deno.test("the members are logged at the start and with each change, and so is a clock that differs", async () => {
+  const cluster = new TestCluster();
+  const first = cluster.add("a", { bootstrap: true });
+  await cluster.untilLeader();
+  const second = cluster.add("b");
+  second.clock.shiftWall(3_600_000_000_000n);
+  await cluster.clock.advance(2000);
+  const logged = ({ lines }: TestNode) => lines.flatMap((line) => /cluster members: (.*)/.exec(line)?.[1] ?? []);
+  assert.deepEqual(logged(first), ["a", "a, b (learner)", "a, b"]);
+  assert.match(first.journal.status().alarms.join(), /clock/);
+  first.kill();
+  const restarted = cluster.restart(first);
+  await cluster.clock.advance(1);
+  assert.deepEqual(logged(restarted), ["a, b"]);
+});
+
+Deno.test("a message that cannot be read is logged once, and a replica that cannot lead ends the process", async () => {
+  const { cluster, clock, node } = single();
+  Object.assign(node.replica, {
+    lead: () => new Promise((_, fail) => clock.wakeAt(clock.now() + 50, () => fail("no"))),
+  });
+  await cluster.done(node.start());
+  const subject = new TextEncoder().encode(nodeSubject("test", "a", "c"));
+  for (let i = 0; i < 2; i++) cluster.net.connect("other").publish(subject, new Uint8Array(20));
+  await clock.until(() => !node.alive, 2000);
+  assert.equal(node.lines.filter((line) => line.startsWith("WRN dropped a message: ")).length, 1);
+  assert.equal(node.fatal, "cluster log: no");
 });

@@ -112,3 +112,59 @@ Deno.test("the warnings about options are logged, and a node without fsync recor
   assert.match(lines.join(), /^WRN the cluster peers name only this node/);
   assert.equal(readMember(files, "/raft/test/member")!.machineBoot, "boot");
 });
+
+Deno.test("deliveries join a commit after 100 ms, and are dropped with the leadership", async () => {
+  const { cluster, clock, leader, journal, follower } = await trio();
+  const subscription = { channel: { name: "foo", incarnation: 1 }, id: 1, pending: new Map([[1, 0]]), lastSent: 1 };
+  const report = () => journal.report(subscription as never, { sent: [1], acknowledged: [] });
+  report();
+  await clock.advance(101);
+  void leader.propose("x");
+  await clock.advance(200);
+  assert.equal(follower.replica.learned.length, 1);
+  report();
+  journal.standsStill(-Infinity);
+  await clock.advance(1);
+  const next = await cluster.untilLeader();
+  await cluster.done(next.journal.handOver(leader.name));
+  await clock.advance(1500);
+  assert.deepEqual([journal.mayServe, follower.replica.learned.length], [true, 1]);
+});
+
+Deno.test("the space of proposed messages is not promised twice", async () => {
+  const cluster = new TestCluster();
+  const files = Object.assign(new MemoryFiles(), { capacity: 4 * 1024 * 1024, reportsSpace: true });
+  const { journal } = cluster.add("a", { bootstrap: true }, files);
+  await cluster.untilLeader();
+  await cluster.clock.advance(200);
+  let room = 0;
+  while (journal.hasSpaceFor(room + 10_000)) room += 10_000;
+  const records = new Uint8Array(Math.ceil(room / 3));
+  const load = {
+    kind: "load messages",
+    channel: "c",
+    incarnation: 1,
+    after: 0,
+    idsSince: 0n,
+    records,
+    ids: "",
+  } as const;
+  const first = journal.commit([load]);
+  assert.equal(journal.hasSpaceFor(room / 2), false);
+  await assert.rejects(journal.commit([load]), { code: "store", message: /at node "a"/ });
+  await cluster.done(first);
+});
+
+Deno.test("a full log refuses operations, and needs no record of replies if no other node could replay them", async () => {
+  const cluster = new TestCluster();
+  const node = cluster.add("a", { bootstrap: true });
+  let missed = 0;
+  node.journal.observe({ applied() {}, replied() {}, mayMissReplies: () => void missed++ });
+  await cluster.untilLeader();
+  node.files.onCall = ({ kind, path }) => kind === "write" && path.includes("/log/") ? { code: "full" } : undefined;
+  node.propose("x").catch(() => {});
+  await cluster.clock.advance(20);
+  await assert.rejects(node.propose("y"), { code: "store", message: /^no space left for the cluster log/ });
+  await node.journal.commitReplies([1]);
+  assert.ok(missed > 0);
+});
