@@ -5,7 +5,8 @@ import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { SocketNet } from "../../../tests/support/virtual/socket_net.ts";
 import { ProcessClock, VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { DirectLinks } from "./direct_links.ts";
-import { LinkOffer } from "./link_offer.ts";
+import { greeting } from "./greeting.ts";
+import { addressesOf, LinkOffer } from "./link_offer.ts";
 
 /** Nodes a and b on a network with a delay of 1 ms. */
 function setUp(host = "0.0.0.0") {
@@ -109,12 +110,18 @@ Deno.test("both links with a process end when another process announces its node
 
 Deno.test("a link is closed when a ping has been unanswered for a second, and its successor replaces it", async () => {
   const { clock, sockets, a, meet } = setUp();
+  const dial = a.network.dial.bind(a.network);
+  a.network.dial = async (...to) => {
+    const connection = await dial(...to);
+    const close = connection.close.bind(connection);
+    return Object.assign(connection, { close: () => (a.events.push("closed"), close()) });
+  };
   await meet();
   sockets.reaches = () => false;
   await clock.advance(1479);
   assert.deepEqual([a.links.silence("b"), a.links.processAt("b")?.nodeId], [999, "b"]);
   await clock.advance(1);
-  assert.equal(a.links.processAt("b"), undefined);
+  assert.deepEqual([a.links.processAt("b"), a.events.includes("closed")], [undefined, true]);
   assert.equal(a.log.lines.at(-1), 'INF direct link to node "b" closed: the node does not respond');
   sockets.reaches = () => true;
   await clock.advance(600);
@@ -155,5 +162,19 @@ Deno.test("the links of a hundred peers are kept, and the oldest peer makes room
   for (let i = 1; i <= 100; i++) {
     a.links.heard({ nodeId: `${i}`, boot: `${i}`, incarnation: "", link });
     assert.equal(a.links.processAt("b") !== undefined, i < 100);
+  }
+});
+
+Deno.test("a peer that leaves during the handshake is not logged, and one that sends a wrong proof is", async () => {
+  for (const [proof, refusals] of [[[], 0], [Array(32).fill(0), 1]] as const) {
+    const { clock, a, b, meet } = setUp();
+    await meet();
+    const dialled = b.network.dial(addressesOf(LinkOffer.decode(a.links.offer))[0]!);
+    await clock.advance(5);
+    await (await dialled).write(Uint8Array.of(...greeting("proofs", b.offering().boot), ...proof));
+    await clock.advance(5);
+    (await dialled).close();
+    await clock.advance(5);
+    assert.equal(a.log.count(/^ERR .* no direct link: it did not prove to be a node of this cluster/), refusals);
   }
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { crc32c } from "../wire/mod.ts";
 import { type MemberRecord, newMember, readMember, writeMember } from "./member_file.ts";
 
 Deno.test("the member file keeps the field names that released servers read", () => {
@@ -20,5 +21,19 @@ Deno.test("the record can be replaced on a disk without free bytes or inodes", (
   Object.assign(files, { capacity: files.used, fileLimit: files.fileCount });
   for (const isStoreUnverified of [true, false, true]) {
     assert.doesNotThrow(() => writeMember(files, "/member", { ...record, isStoreUnverified }));
+  }
+});
+
+Deno.test("a record of another format or with a wrong checksum is refused", () => {
+  const [files, encoder, body] = [new MemoryFiles(), new TextEncoder(), '{"format":2}\n'];
+  const sum = crc32c(encoder.encode(body));
+  for (
+    const [stored, error] of [[sum, /has format 2, this server reads 1/], [
+      sum + 1,
+      /is corrupt or was edited/,
+    ]] as const
+  ) {
+    files.open("/member", { mode: "empty" }).writeAt(encoder.encode(`${body}# crc32c ${stored.toString(16)}\n`), 0);
+    assert.throws(() => readMember(files, "/member"), error);
   }
 });

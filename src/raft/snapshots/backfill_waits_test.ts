@@ -17,17 +17,18 @@ function readMessages(_: string, from: number, to: number, __: number, visit: Vi
   return from;
 }
 
-/** A peer replies with up to two messages. A node in `mute` says only what it holds. */
+/** A peer replies with up to two messages. Requests for which `isMute` holds, such as `a1`, get no reply. */
 function setUp(peers: Record<string, Peer>, proceedOnFailure = false) {
   const [clock, log, replica] = [new VirtualClock(), new RecordingLog(), { readMessages }];
-  const seen = { told: [] as unknown[], asked: [] as string[], asOf: [] as unknown[], mute: "", isStopped: false };
+  const seen = { told: [] as unknown[], asked: [] as string[], asOf: [] as unknown[], isStopped: false };
+  const faults = { isMute: (_request: string) => false };
   const ask = async (id: string, request: Exclude<BulkRequest, { what: "snapshot" }>) => {
     const [peer, body] = [peers[id], new ByteWriter()];
     if (request.what === "holding") seen.asOf.push(request.asOf);
     else seen.asked.push(`${id}${request.from}`);
     if (typeof peer !== "object") return peer;
     if (request.what === "holding") peer.forEach((end) => body.number(end));
-    else if (seen.mute.includes(id)) return undefined;
+    else if (faults.isMute(`${id}${request.from}`)) return undefined;
     else {
       const to = Math.min(request.to, request.from + 1);
       body.number(to + 1);
@@ -51,7 +52,7 @@ function setUp(peers: Record<string, Peer>, proceedOnFailure = false) {
     backfill.agrees("foo", 1, first, last).then(tell, ({ name }) => tell(name));
     return after(0);
   };
-  return { log, replica, seen, backfill, after, fetch, agrees };
+  return { log, replica, seen, faults, backfill, after, fetch, agrees };
 }
 
 Deno.test("each chunk is requested once, and the sink has room before the next is stored", async () => {
@@ -149,10 +150,21 @@ Deno.test("stored messages are dropped if no other node has them, or if they can
 });
 
 Deno.test("a comparison waits for a node that stops replying, and warns after five seconds", async () => {
-  const { log, seen, after, agrees } = setUp({ a: [1, 9], b: undefined });
-  seen.mute = "a";
+  const { log, faults, after, agrees } = setUp({ a: [1, 9], b: undefined });
+  faults.isMute = () => true;
   assert.deepEqual([await agrees(3, 7), await after(4999), log.lines], ["", "", []]);
   assert.deepEqual([await after(1), log.count(/^WRN .* cannot be compared: /)], ["", 1]);
-  seen.mute = "";
+  faults.isMute = () => false;
   assert.equal(await after(500), "true");
+});
+
+Deno.test("nodes that fail to supply a message are asked in turn, and their failures do not count for the next", async () => {
+  const { seen, faults, fetch } = setUp({ a: [1, 4], b: [1, 3] });
+  faults.isMute = (request) => request === "a1" || request === "b3" || seen.asked.length < 5;
+  await fetch(1, 5);
+  assert.deepEqual(seen.asked, ["a1", "b1", "a1", "b1", "a1", "b1", "b3", "a3"]);
+  const once = setUp({ a: [1, 4], b: [1, 3] });
+  once.faults.isMute = (request) => request === "a1" || request === "b3";
+  await once.fetch(1, 5);
+  assert.deepEqual(once.seen.asked, ["a1", "b1", "b3", "a3"]);
 });

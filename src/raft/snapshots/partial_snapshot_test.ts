@@ -111,3 +111,28 @@ Deno.test("a full disk does not stop a transfer", () => {
   assert.ok(partial.isWhole);
   assert.equal(new PartialSnapshot(files.afterKill(), "/s", 10, 2).size, 0);
 });
+
+Deno.test("a complete transfer is found again, and a restarted one resumes with its new pieces only", () => {
+  const files = new MemoryFiles();
+  const reopened = () => new PartialSnapshot(files.afterKill(), "/s", 10, 2);
+  const partial = new PartialSnapshot(files, "/s", 10, 2);
+  for (const piece of [[1, 2], [3, 4]]) partial.add(4, Uint8Array.from(piece));
+  assert.deepEqual([reopened().isWhole, [...reopened().bytes()]], [true, [1, 2, 3, 4]]);
+  partial.add(4, Uint8Array.of(5));
+  assert.deepEqual([partial.isWhole, partial.bytes().buffer.byteLength, reopened().size], [false, 0, 0]);
+  partial.add(4, Uint8Array.of(6, 7));
+  assert.deepEqual([...reopened().bytes()], [6, 7]);
+});
+
+Deno.test("the file is cut before a corrupt piece, and is closed and removed if it cannot be written", () => {
+  const files = new MemoryFiles();
+  const first = new PartialSnapshot(files, "/s", 10, 2);
+  for (let i = 0; i < 2; i++) first.add(6, Uint8Array.of(1, 2));
+  files.rot("/s/2-10.partial", 26);
+  const second = new PartialSnapshot(files, "/s", 10, 2);
+  assert.deepEqual(files.tree("/s").map(({ size }) => size), [18]);
+  let writes = 0;
+  files.onCall = ({ kind }) => kind === "write" ? (writes++, { code: "full" }) : undefined;
+  for (let i = 0; i < 2; i++) second.add(6, Uint8Array.of(3, 4));
+  assert.deepEqual([second.isWhole, writes, files.list("/s")], [true, 1, []]);
+});

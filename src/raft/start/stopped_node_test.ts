@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { ListReplica, TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { readMember } from "../members/mod.ts";
 import type { RaftOptions } from "../raft_options.ts";
-import { applyPredecessor } from "./whole_log.ts";
 import { openStoppedNode, type StoppedNode } from "./stopped_node.ts";
 
 /** Opens the disk of a single node that was killed after it had committed x, y and z. */
@@ -59,13 +59,19 @@ Deno.test("a node is not described if an entry cannot be applied, or if its stor
   await assert.rejects((await setUp({}, true)).start(), /node a has stored messages while it ran without -clustered/);
 });
 
-Deno.test("a Go server's state is restored into a store whose messages are in doubt", async () => {
-  const calls: unknown[] = [];
-  const replica = {
-    snapshotOf: () => "state",
-    doubt: () => calls.push("doubt"),
-    restore: (state: string) => calls.push(state),
-  };
-  await applyPredecessor({ state: { channels: [] } } as never, replica as never, new RecordingLog());
-  assert.deepEqual(calls, ["doubt", "state"]);
+Deno.test("a Go server's state is restored into a store whose messages are in doubt, and is described", async () => {
+  const [{ clock, random }, calls] = [new TestCluster(), [] as unknown[]];
+  const log = { term: 3, last: { index: 5, term: 2 }, members: ["a", "b"] };
+  const predecessors = { isIn: () => true, open: () => ({ ...log, state: { channels: [] } }) } as never;
+  const journal = openStoppedNode(
+    { clusterId: "test", logPath: "/raft", store: { recovered: true, nodeId: "a" }, predecessors },
+    { files: new MemoryFiles(), log: new RecordingLog(), clock, random },
+    (stopped) => void calls.push(stopped),
+  );
+  await journal.start({
+    ...{ snapshotOf: () => "state", records: () => "records" },
+    ...{ doubt: () => calls.push("doubt"), restore: (state: string) => calls.push(state) },
+  } as never);
+  const described = { ...log, nodeId: "a", directory: "/raft/test", learners: [], state: "records", isGo: true };
+  assert.deepEqual(calls, ["doubt", "state", described]);
 });

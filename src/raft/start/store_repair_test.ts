@@ -1,6 +1,12 @@
 /** A store that lacks what its snapshot names, where no other node could help. */
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
+import { StartReport } from "../disk/start_report.ts";
+import { RecordingLog } from "../../../tests/support/recording_log.ts";
+import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
+import { Wal } from "../log/mod.ts";
+import { refuseStandaloneStore } from "./standalone_store.ts";
+import { refuseCorruptStore, repairStore } from "./store_repair.ts";
 
 for (
   const [what, trailingLogs, kept, done] of [
@@ -31,3 +37,38 @@ for (
     await cluster.done(back.propose("after"));
   });
 }
+
+/** The directory of node a, whose log is empty. */
+function directoryOf(...founders: string[]) {
+  const wal = new Wal(new MemoryFiles(), "/log", { identity: new Uint8Array(16) });
+  return { member: { nodeId: "a", founders }, wal, report: new StartReport(), chooseSnapshot() {} };
+}
+
+Deno.test("corrupt data is set aside if that loses nothing, and otherwise stays or refuses the start", () => {
+  const refusal = new Error("unusable");
+  const repair = (founders: string[], fields: object) => {
+    const [directory, log] = [directoryOf(...founders), new RecordingLog()];
+    repairStore(directory as never, { damages: [{ text: "corrupt", setAside: () => "moved", ...fields }] } as never);
+    directory.report.tell(log);
+    assert.equal(log.lines[1], "WRN   disagreed: corrupt");
+    return [log.lines[2]!.replace("INF   done: ", ""), ...directory.report.losses];
+  };
+  for (const fields of [{}, { refusal }]) {
+    assert.deepEqual([repair(["a", "b"], fields), repair([], fields)], [["moved"], ["moved"]]);
+    assert.deepEqual(repair(["a"], { ...fields, harmless: true }), ["moved"]);
+  }
+  assert.deepEqual(repair(["a"], {}), ["that is left as it is: no other node holds more", "corrupt"]);
+  assert.throws(() => repair(["a"], { refusal }), /unusable/);
+});
+
+Deno.test("offline, only harmless corruption is set aside", () => {
+  const moved: boolean[] = [];
+  const damages = [true, false].map((harmless) => ({ harmless, setAside: () => moved.push(harmless) }));
+  refuseCorruptStore({ damages } as never);
+  assert.deepEqual(moved, [true]);
+});
+
+Deno.test("only the sole member may keep the messages that it has stored in standalone mode", () => {
+  refuseStandaloneStore(directoryOf("a") as never);
+  assert.throws(() => refuseStandaloneStore(directoryOf("a", "b") as never), /-cluster_force_members a, then start/);
+});

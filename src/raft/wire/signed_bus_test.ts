@@ -110,3 +110,30 @@ Deno.test("operators need not sign, and a short secret is refused", async () => 
     message: "cluster secret is too short (5 characters): give at least 16",
   });
 });
+
+Deno.test("a signed connection passes on the events, the pushes and the close of its connection", async () => {
+  const calls: string[] = [];
+  const names = ["push", "onBatchEnd", "onConnection", "onTopology", "close"] as const;
+  const inner = Object.fromEntries(names.map((name) => [name, () => calls.push(name)]));
+  const bus = new SignedBus(inner as never, SECRET, "test", () => {});
+  for (const name of names) await bus[name](() => {});
+  assert.deepEqual(calls, names);
+});
+
+Deno.test("the next subscriber of a signed message finds it unchanged", () => {
+  const seen = { signed: new Uint8Array(0), ends: [] as number[], handle(_: object) {} };
+  const bus = new SignedBus(
+    {
+      publish: (_: Uint8Array, signed: Uint8Array<ArrayBuffer>) => seen.signed = signed,
+      subscribe: (_: string, handle: () => void) => seen.handle = handle,
+    } as never,
+    SECRET,
+    "test",
+    () => {},
+  );
+  bus.subscribe("foo", ({ payloadEnd }) => void seen.ends.push(payloadEnd));
+  bus.publish(bytes("foo"), bytes("hello"));
+  const message = { buffer: seen.signed, payloadStart: 0, payloadEnd: seen.signed.length };
+  for (let i = 0; i < 2; i++) seen.handle(message);
+  assert.deepEqual(seen.ends, [5, 5]);
+});

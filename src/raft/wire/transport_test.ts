@@ -161,3 +161,50 @@ Deno.test("a node takes only what is meant for it, and nothing once it is closed
   b.transport.receive(both[1]!, link);
   assert.deepEqual([b.events, b.send(goodbye), b.handlers.size], [[], [], 0]);
 });
+
+/** Node a, whose link to node b takes all frames. It records the way of each message and each push. */
+function linked() {
+  const state = { now: 0, takes: true, calls: [] as string[], batchEnds: [] as (() => void)[] };
+  const record = (name: string) => () => state.calls.push(name) > 0;
+  const busOf = (name: string) => ({
+    ...{
+      maxPayload: 8192,
+      publish: record(name),
+      push: record(`push ${name}`),
+      onConnection() {},
+      subscribe: () => ({ unsubscribe() {} }),
+    },
+    onBatchEnd: (listener: () => void) => state.batchEnds.push(listener),
+  });
+  const receiver = { nodeId: "b", incarnation: "2", boot: "b".repeat(16), offer: { reads: true, appends: true } };
+  const transport = new Transport({
+    ...{ clusterId: "test", nodeId: "a", boot: "a".repeat(16), control: busOf("control"), bulk: busOf("bulk") },
+    ...{ silence: 100, clock: { now: () => state.now }, events: { message() {}, batchEnded: record("batch") } },
+    directPath: {
+      ...{ push: record("push link"), send: () => state.takes && record("link")() },
+      processAt: (id: string) => id === "b" ? receiver : undefined,
+    },
+  } as never);
+  const hear = (message: Message) =>
+    transport.receive(onNats("b", "b").send({ ...message, from: "b", to: "a" })[0]!, receiver);
+  return { state, transport, receiver, hear };
+}
+
+Deno.test("a link is used only while control messages arrive, and NATS takes what it refuses", () => {
+  const { state, transport, hear } = linked();
+  const wayAt = (now: number) => (state.now = now, transport.send(reply), state.calls.splice(0).join());
+  hear(reply);
+  assert.equal(wayAt(0), "bulk");
+  hear(goodbye);
+  state.takes = false;
+  assert.equal(wayAt(0), "bulk");
+  state.takes = true;
+  assert.deepEqual([wayAt(100), wayAt(101)], ["link", "bulk"]);
+});
+
+Deno.test("a push flushes every path, and a batch ends on either connection", () => {
+  const { state, transport } = linked();
+  transport.push();
+  for (const end of state.batchEnds) end();
+  assert.deepEqual(state.calls, ["push link", "push control", "push bulk", "batch", "batch"]);
+});
