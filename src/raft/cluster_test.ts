@@ -261,3 +261,16 @@ Deno.test("a message that cannot be read is logged once, and a replica that cann
   assert.equal(node.lines.filter((line) => line.startsWith("WRN dropped a message: ")).length, 1);
   assert.equal(node.fatal, "cluster log: no");
 });
+
+Deno.test("a follower that stops applies the committed entries that it was batching", async () => {
+  const cluster = new TestCluster();
+  cluster.trio();
+  const leader = await cluster.untilLeader();
+  await cluster.clock.advance(300);
+  const { journal, replica } = cluster.alive.find((node) => node !== leader)!;
+  await cluster.done(leader.propose("x"));
+  await cluster.clock.until(() => journal.status().commit === leader.journal.status().commit, 500);
+  assert.deepEqual(replica.applied, []);
+  await cluster.done(journal.stop());
+  assert.deepEqual(replica.applied, leader.replica.applied);
+});
