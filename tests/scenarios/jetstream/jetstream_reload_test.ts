@@ -8,7 +8,7 @@ import { reloadOptions } from "../../../src/config/reload.ts";
 import { parseCommandLine } from "../../../src/config/with_files.ts";
 import { systemWith } from "../../../src/process/mod.ts";
 import { systemFiles } from "../../../src/system/mod.ts";
-import { eventually } from "../../support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../support/deadline.ts";
 import { freePorts } from "../../support/ports.ts";
 import { RecordingLog } from "../../support/recording_log.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
@@ -38,10 +38,11 @@ async function start(fixture: Scenario, base: string, more = "") {
 }
 
 async function addStream(nc: NatsConnection): Promise<void> {
-  await (await jetstreamManager(nc)).streams.add({ name: "PAY", subjects: ["pay.*"] });
+  await (await jetstreamManager(nc, { timeout: TEST_TIMEOUT })).streams.add({ name: "PAY", subjects: ["pay.*"] });
 }
 
-const pay = async (nc: NatsConnection) => (await nc.request("pay.in")).json<{ seq: number }>().seq;
+const pay = async (nc: NatsConnection) =>
+  (await nc.request("pay.in", "", { timeout: TEST_TIMEOUT })).json<{ seq: number }>().seq;
 const hasApi = (nc: NatsConnection) => jetstreamManager(nc, { timeout: 500 }).then(() => true, () => false);
 
 scenario("a reload enables JetStream with its store and key, and NATS clients stay", async (fixture) => {

@@ -23,12 +23,13 @@ function start(operator: Operator, dir: string, peer?: NatsServer): Promise<Nats
 
 let requests = 0;
 
-/** Sends a request in the system account and returns the first reply. Every server of a cluster replies. */
-async function ask(system: RawNatsClient, subject: string, text: string): Promise<string> {
+/** Sends a request in the system account, and waits for the replies of so many servers. */
+async function ask(system: RawNatsClient, subject: string, text: string, servers = 1): Promise<string> {
   const inbox = `in.${++requests}`;
   await system.ask(`SUB ${inbox} 9\r\n`);
   await system.send(`PUB ${subject} ${inbox} ${text.length}\r\n${text}\r\n`);
-  return await system.until((received) => received.includes(`MSG ${inbox} 9`)).then(() => system.ask("UNSUB 9\r\n"));
+  await system.until((received) => received.split(`MSG ${inbox} 9`).length > servers);
+  return await system.ask("UNSUB 9\r\n");
 }
 
 Deno.test("accounts are pushed, found by other servers, kept across a restart, updated and removed", async () => {
@@ -45,7 +46,7 @@ Deno.test("accounts are pushed, found by other servers, kept across a restart, u
   };
   assert.equal(await isIn(one), false);
   assert.match(
-    await ask(system, "$SYS.REQ.CLAIMS.UPDATE", operator.account(shop)),
+    await ask(system, "$SYS.REQ.CLAIMS.UPDATE", operator.account(shop), 2),
     /"code":200,"message":"jwt updated"/,
   );
   assert.deepEqual([await isIn(one), await isIn(two)], [true, true]);
@@ -58,10 +59,15 @@ Deno.test("accounts are pushed, found by other servers, kept across a restart, u
   // A connected client is disconnected once the account's JWT no longer admits it.
   const present = await connectAs(two.address.port, shop);
   const revocations = { "*": Math.floor(Date.now() / 1_000) + 10 };
-  await ask(system, "$SYS.REQ.CLAIMS.UPDATE", operator.account(shop, { revocations }, { iat: Date.now() / 1_000 + 1 }));
+  await ask(
+    system,
+    "$SYS.REQ.CLAIMS.UPDATE",
+    operator.account(shop, { revocations }, { iat: Date.now() / 1_000 + 1 }),
+    2,
+  );
   await present.untilClosed();
   assert.deepEqual([await isIn(one), await isIn(two)], [false, false]);
-  await ask(system, "$SYS.REQ.CLAIMS.UPDATE", operator.account(shop, {}, { iat: Date.now() / 1_000 + 2 }));
+  await ask(system, "$SYS.REQ.CLAIMS.UPDATE", operator.account(shop, {}, { iat: Date.now() / 1_000 + 2 }), 2);
 
   await system.close();
   await closeAll(one, two);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { JETSTREAM_NATS_VERSION } from "../../../src/protocol/nats_version.ts";
+import { TEST_TIMEOUT } from "../../support/deadline.ts";
 import { type Scenario, scenario } from "../../support/scenario.ts";
 import { serverInProcess } from "../../support/server_in_process.ts";
 
@@ -67,14 +68,17 @@ scenario("a reload disables JetStream, and its streams return to their accounts 
   const connection = await connect({ servers: started.server.url, user: "B", pass: "p" });
   fixture.finally(() => connection.close());
   assert.equal(connection.info?.jetstream, undefined);
-  await assert.rejects(connection.request("pay.in"), /no responders/i);
+  await assert.rejects(connection.request("pay.in", "", { timeout: TEST_TIMEOUT }), /no responders/i);
   // Without JetStream, the store would follow the streaming login to the first account.
   await started.reloadWithoutJetStream(accounts("C", "B"));
   await started.reload(accounts("C", "B"));
   assert.deepEqual(await started.whoSees("B", "C"), ["B"]);
   await started.reload(accounts("C", "B", "A"));
   assert.deepEqual(await started.whoSees("A", "B", "C"), ["A", "B"]);
-  assert.deepEqual((await connection.request("pay.in")).json(), { stream: "PAY", seq: 1 });
+  assert.deepEqual((await connection.request("pay.in", "", { timeout: TEST_TIMEOUT })).json(), {
+    stream: "PAY",
+    seq: 1,
+  });
 });
 
 scenario("a server that gets its first accounts takes its streams along, if their owner is clear", async (fixture) => {

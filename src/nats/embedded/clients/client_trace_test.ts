@@ -39,7 +39,8 @@ Deno.test("the trace log shows commands, messages and replies, but no secrets", 
 
 Deno.test("the trace log truncates payloads as configured and shows header sizes", async () => {
   const text = `SUB a 1\r\nHPUB a 12 20\r\nNATS/1.0\r\n\r\n12345678\r\nPUB a 2000\r\n${"x".repeat(2_000)}\r\n`;
-  const shown = (lines: string[]) => lines.filter((line) => /MSG/.test(line));
+  // The random server ID in INFO can contain these letters too.
+  const shown = (lines: string[]) => lines.filter((line) => /^\S+ \[?H?MSG/.test(line));
   assert.deepEqual(shown(await traceOf(text, { headers: true }, { maxTracedMsgLen: 5 })), [
     '<<- MSG_PAYLOAD: ["NATS/..."]',
     "->> [HMSG a 1 12 20]",
