@@ -7,18 +7,24 @@ import { textOf } from "./status_text.js";
 /** `user` is "" for nobody, and `undefined` until the server has replied. */
 export const session = { user: undefined, account: undefined, clusterId: "" };
 
+/** Counts the sign-ins. A reply says nothing about a session that began after its request. */
+let signIns = 0;
+
 export async function loadSession() {
+  const askedIn = signIns;
   const { user, account } = await (await fetch("streaming/session")).json();
-  Object.assign(session, { user, account });
+  if (askedIn === signIns) Object.assign(session, { user, account });
 }
 
 /** Rejects with an error that has the HTTP `status`. */
 export async function send(path, body, options = {}) {
   const request = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
+  const askedIn = signIns;
   const response = await fetch(`streaming/${path}`, { ...request, ...options });
   const reply = await response.json();
+  if (response.ok && path === "login") signIns++;
   if (response.ok) return reply;
-  if (response.status === 401 && path !== "login" && session.user !== "") {
+  if (response.status === 401 && path !== "login" && session.user !== "" && askedIn === signIns) {
     session.user = "";
     reload();
   }
