@@ -1,4 +1,5 @@
 /** Pages and sorts lists as the Go server does. */
+import type { Pauses } from "../../ports/time_slices.ts";
 import { byBytes } from "../../protocol/bytes/text.ts";
 
 const PAGE_LIMIT = 1024;
@@ -59,4 +60,20 @@ export function sortedPage<T>(items: Iterable<T>, compare: Compare<T>, { offset,
     if (best.length > wanted) best.pop();
   }
   return best.slice(offset);
+}
+
+/**
+ * Makes a comparison of {@link highestFirst} measure its items now, with pauses, so that only the sorting is left. Other
+ * work runs during a pause, so the caller must drop the items that are gone.
+ */
+export async function measureAhead<T>(
+  items: readonly T[],
+  compare: Compare<T>,
+  exists: (item: T) => boolean,
+  pauses: Pauses,
+): Promise<void> {
+  for (const item of items) {
+    if (pauses.isDue) await pauses.pause();
+    if (exists(item)) compare(item, item);
+  }
 }

@@ -32,6 +32,7 @@ const SENT = "/out";
 
 /** `list`, `search`, `sort`, `offset` and `limit` select the rows; `channel` and `stream` also add details. */
 export async function statusPage(query: URLSearchParams, server: Monitored, memory: StatusMemory): Promise<Page> {
+  const pauses = new Pauses(memory.times.clock);
   const rateOf = memory.rates.of(countsOf(server), server.monotonic);
   const { offset, limit } = paging(query);
   const text = (name: string) => query.get(name) ?? "";
@@ -46,7 +47,7 @@ export async function statusPage(query: URLSearchParams, server: Monitored, memo
     offset,
     limit: query.get("limit") === null ? ROWS : Math.min(limit, ROWS_MAX),
   };
-  const pauses = new Pauses(memory.times.clock);
+  if (pauses.isDue) await pauses.pause();
   const summary = await summarize(server, pauses);
   if (pauses.isDue) await pauses.pause();
   const list = text("list") === "default" ? defaultList(server, summary) : text("list");
@@ -82,7 +83,7 @@ async function listPage(
     case "streams":
     case "buckets":
     case "objects":
-      return streamRows(server, list, query, rateOf);
+      return await streamRows(server, list, query, rateOf, new Pauses(times.clock));
     case "consumers": {
       const channel = query.stream === "" ? "" : server.streaming.streams.get(query.stream)?.name;
       if (channel === undefined) return { total: 0, rows: [] };

@@ -3,6 +3,7 @@
  * Times are Unix milliseconds.
  */
 import type { ChannelStore } from "../../ports/store.ts";
+import { Pauses } from "../../ports/time_slices.ts";
 import { pauseLeft } from "../../protocol/jetstream/mod.ts";
 import { type Channel, type Client, isIndexed, ownerOf, type Subscription } from "../../streaming/mod.ts";
 import { type ConditionName, conditionOf, conditionPage, nextFor, undeliveredTo } from "../../streaming/inspection.ts";
@@ -10,7 +11,7 @@ import { byBytes } from "../../protocol/bytes/text.ts";
 import { diagnoseSubscription, needsAttention } from "./consumer_diagnosis.ts";
 import type { MessageTimes } from "./message_times.ts";
 import type { Monitored } from "./pages.ts";
-import { highestFirst, sortedPage } from "./paging.ts";
+import { highestFirst, measureAhead, sortedPage } from "./paging.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 import type { RateOf } from "./rates.ts";
 import { kindOf, nameOf } from "./status_streams.ts";
@@ -110,6 +111,7 @@ export async function subscriptionRows(
   times: MessageTimes,
 ): Promise<ListPage & { readonly states: object }> {
   const { stores, leader, monotonic } = server;
+  const pauses = new Pauses(times.clock);
   const { found, states } = findSubscriptions(server, query);
   const byLag = highestFirst<FoundSubscription>(({ lag }) => lag, () => 0);
   const measures: Measures<FoundSubscription> = {
@@ -121,7 +123,10 @@ export async function subscriptionRows(
   const urgencyOf = ({ subscription, state }: FoundSubscription) =>
     URGENCY[state] + (needsAttention(server, subscription, state) ? STALLED_URGENCY : 0);
   const compare = highestFirst(measure ?? urgencyOf, query.sort === "channel" ? () => 0 : byLag);
-  const shown = sortedPage(found, compare, query).map(({ subscription, lag }) => {
+  const exists = ({ subscription, subscription: { channel, id } }: FoundSubscription) =>
+    server.streaming.channels.get(channel.name) === channel && channel.subscriptions.get(id) === subscription;
+  await measureAhead(found, compare, exists, pauses);
+  const shown = sortedPage(found.filter(exists), compare, query).map(({ subscription, lag }) => {
     const { channel } = subscription;
     const first = stores.get(channel.name)?.messages.first ?? 0;
     const condition = conditionOf(subscription, first, leader);

@@ -1,4 +1,5 @@
 /** The status page's lists of streams, buckets and object stores. Rows contain no keys and no payloads. */
+import type { Pauses } from "../../ports/time_slices.ts";
 import type { StreamConfig } from "../../protocol/jetstream/mod.ts";
 import { qualifiedName } from "../../protocol/jetstream/account_channels.ts";
 import type { AccountLimits } from "../../protocol/jetstream/account_limits.ts";
@@ -6,7 +7,7 @@ import { type Channel, type Consumer, isIndexed, type StorageBytes, type StreamC
 import { byBytes } from "../../protocol/bytes/text.ts";
 import type { CopyDoubts } from "../../protocol/monitoring/diagnosis.ts";
 import type { Monitored } from "./pages.ts";
-import { highestFirst, sortedPage } from "./paging.ts";
+import { highestFirst, measureAhead, sortedPage } from "./paging.ts";
 import type { RateOf } from "./rates.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures, millisOf } from "./status_query.ts";
 import { required } from "../../protocol/assert.ts";
@@ -53,7 +54,13 @@ export function kindOf({ name, subjects }: StreamConfig): StreamKind {
 const LISTED_MAX = 3;
 const DETAILED_MAX = 50;
 
-export function streamRows(server: Monitored, kind: StreamKind, query: ListQuery, rateOf: RateOf): ListPage {
+export async function streamRows(
+  server: Monitored,
+  kind: StreamKind,
+  query: ListQuery,
+  rateOf: RateOf,
+  pauses: Pauses,
+): Promise<ListPage> {
   const { jetstream, streaming } = server;
   if (jetstream === undefined) return { total: 0, rows: [] };
   const isMatch = (text: string) => text.toLowerCase().includes(query.search);
@@ -75,7 +82,11 @@ export function streamRows(server: Monitored, kind: StreamKind, query: ListQuery
     measureOf(measures, query.sort),
     (a, b) => rank(a) - rank(b) || byBytes(nameOf(a), nameOf(b)),
   );
-  const rows = sortedPage(found, compare, query).map((channel) => rowOf(server, channel, rateOf, LISTED_MAX));
+  const exists = (channel: StreamChannel) => streaming.channels.get(channel.name) === channel;
+  await measureAhead(found, compare, exists, pauses);
+  const rows = sortedPage(found.filter(exists), compare, query).map((channel) =>
+    rowOf(server, channel, rateOf, LISTED_MAX)
+  );
   return { total: found.length, rows };
 }
 
