@@ -175,12 +175,12 @@ for (const [copy, clockError, isPurged] of [[ALL, 0n, true], [ALL, -HOUR, false]
   );
 }
 
-siteTest(
-  "a purged mirror warns of a reverted limits origin without the last copied message",
-  { config: HUB },
-  async (site) => {
-    const { hub, edge } = await reverted(site, "limits", MIRROR);
-    edge.setClockError(0n);
+for (const [copy, clockError] of [[MIRROR, 0n], [MIRROR, -HOUR], [ALL, -HOUR]] as const) {
+  const [kind, clock] = [copy === ALL ? "source" : "mirror", clockError === 0n ? "right" : "behind"];
+  const name = `a purged ${kind} warns of a reverted limits origin without the last copied message, its clock ${clock}`;
+  siteTest(name, { config: HUB }, async (site) => {
+    const { hub, edge } = await reverted(site, "limits", copy);
+    edge.setClockError(clockError);
     await order(edge, "g--i");
     for (const seq of [5, 6]) await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq });
     edge.kill();
@@ -192,8 +192,28 @@ siteTest(
       (await causesAt(hub)).join(),
       /continued after message 6, and cannot tell whether the origin was replaced/,
     );
-  },
-);
+  });
+}
+
+for (const isPurged of [false, true]) {
+  const name = `a ${
+    isPurged ? "purged " : ""
+  }filtered source does not warn of an origin with nothing that it could skip`;
+  siteTest(name, { config: HUB }, async (site) => {
+    const [hub, edge] = [site.nodes[0]!, await startEdge(site)];
+    await recreateOutbox(edge, { retention: "limits" });
+    await ask(edge, "orders.other", "-");
+    await ask(hub, "$JS.API.STREAM.CREATE.ALL", withOrigin(ALL, { filter_subject: "orders.new" }));
+    await order(edge, "a");
+    await site.sleep(RECONNECT);
+    await ask(edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq: 2 });
+    if (isPurged) await ask(hub, "$JS.API.STREAM.PURGE.ALL", "");
+    await hub.restart();
+    await order(edge, "b");
+    await site.sleep(RECONNECT);
+    assert.deepEqual([await payloadsOf(hub, "ALL"), await causesAt(hub)], [isPurged ? "b" : "ab", []]);
+  });
+}
 
 for (const copy of [ALL, MIRROR]) {
   const kind = copy === ALL ? "source" : "mirror";

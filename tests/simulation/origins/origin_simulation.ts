@@ -1,6 +1,6 @@
 /**
  * A hub copies a stream of an edge host over a leaf connection. Both crash, the link fails, and the host has a wrong clock
- * and may deny lookups. In two seeds of three the origin is also recreated, and reverted to earlier disks.
+ * and may deny lookups. The hub may purge its copies. In two seeds of three the origin is also recreated, and reverted to earlier disks.
  */
 import { nanosFromMillis } from "../../../src/protocol/units.ts";
 import {
@@ -36,6 +36,8 @@ class OriginSimulation extends SiteSimulation {
   #published = 0;
   /** The hub has logged that it continues without evidence. */
   #hasWarned = false;
+  /** The copies that the hub has removed. */
+  readonly #purged: string[] = [];
   #edge!: SiteNode;
 
   async script(): Promise<void> {
@@ -47,7 +49,12 @@ class OriginSimulation extends SiteSimulation {
     );
     await this.#prepare();
     const faults = [this.#crashHub, this.#crashEdge, this.#cutLink, this.#healLink, this.#shiftClock, this.#deleteLast];
-    if (!this.#isUntouched) faults.push(this.#backUp, this.#backUp, this.#revert, this.#revert, this.#recreate);
+    // A warning or a stop after an earlier change would excuse what the last one skips.
+    const changesOnce = !this.#isUntouched && random.seed % 2 === 0;
+    if (!this.#isUntouched) faults.push(this.#backUp, this.#backUp);
+    if (!this.#isUntouched && !changesOnce) faults.push(this.#revert, this.#revert, this.#recreate);
+    // An untouched queue may stop or repeat once neither side has a message to compare.
+    if (this.#retention === "limits" || !this.#isUntouched) faults.push(this.#purgeCopies);
     for (let step = 0; step < STEPS; step++) {
       const fault = random.pick(faults);
       this.note(`FAULT ${fault.name}`);
@@ -56,6 +63,7 @@ class OriginSimulation extends SiteSimulation {
       await this.sleep(random.pick([0, 5, 50, 1_500, 4_000, 20_000]));
       await this.#checkAcks();
     }
+    if (changesOnce) await this.#revertUnseen();
     await this.#healLink();
     await this.#publish();
     await this.#checkOutcome();
@@ -80,7 +88,7 @@ class OriginSimulation extends SiteSimulation {
     await this.#backUp();
   }
 
-  async #publish(): Promise<void> {
+  async #publish(): Promise<number> {
     if (this.#isFiltered && this.random.chance(0.3)) await ask(this.#edge, "orders.other", "");
     // An interest stream without a consumer drops the message.
     const isKept = this.#retention !== "interest" ||
@@ -91,6 +99,7 @@ class OriginSimulation extends SiteSimulation {
     const { seq } = await ask(this.#edge, "orders.new", `${payload} `);
     if (isKept) this.#owed.set(seq, payload);
     this.note(`published ${payload} as sequence ${seq}`);
+    return seq;
   }
 
   #crashHub(): Promise<void> {
@@ -128,6 +137,14 @@ class OriginSimulation extends SiteSimulation {
     if ((await ask(this.#edge, "$JS.API.STREAM.MSG.DELETE.OUTBOX", { seq })).success) this.#owed.delete(seq);
   }
 
+  /** This removes the copies that the origin's messages would be compared with. */
+  async #purgeCopies(): Promise<void> {
+    const { state } = await ask(this.leader!, "$JS.API.STREAM.INFO.ALL", "");
+    const copies = (await this.#copied()).slice(this.#purged.length).slice(0, state.messages);
+    const { purged } = await ask(this.leader!, "$JS.API.STREAM.PURGE.ALL", { seq: state.last_seq + 1 });
+    this.#purged.push(...copies.slice(0, purged));
+  }
+
   async #backUp(): Promise<void> {
     this.#backups.push({ disk: this.#edge.files.afterKill(), owed: new Map(this.#owed) });
   }
@@ -136,6 +153,21 @@ class OriginSimulation extends SiteSimulation {
     const { disk, owed } = this.random.pick(this.#backups);
     this.#owed = new Map(owed);
     return replaceDisk(this.#edge, disk.afterKill());
+  }
+
+  /** The origin is reverted and passes its former end during an outage, and nothing is left to compare. */
+  async #revertUnseen(): Promise<void> {
+    await this.#healLink();
+    const end = await this.#publish();
+    await this.sleep(40_000);
+    this.note("FAULT revertUnseen");
+    for (const { name } of this.nodes) this.cut.add(`${name}>shop`).add(`shop>${name}`);
+    this.#edge.setClockError(nanosFromMillis(this.random.pick([-7_200_000, -7_200_000, 0])));
+    await this.#revert();
+    while (await this.#publish() < end);
+    await this.#deleteLast();
+    await this.#purgeCopies();
+    this.#hasWarned = false;
   }
 
   #recreate(): Promise<void> {
@@ -149,7 +181,7 @@ class OriginSimulation extends SiteSimulation {
   }
 
   async #copied(): Promise<string[]> {
-    return (await payloadsOf(this.leader!, "ALL")).match(/\d+/g) ?? [];
+    return [...this.#purged, ...(await payloadsOf(this.leader!, "ALL")).match(/\d+/g) ?? []];
   }
 
   async #checkAcks(): Promise<void> {
@@ -172,6 +204,8 @@ class OriginSimulation extends SiteSimulation {
     this.note(outcome);
     const isExact = missing.length === 0 && copied.every((payload, i) => Number(payload) > Number(copied[i - 1] ?? 0));
     if (this.#isUntouched && (!isExact || error !== undefined)) throw new Violation("copies are complete", outcome);
+    const hasEvidence = this.#denied === "nothing" && this.#purged.length === 0;
+    if (this.#isUntouched && hasEvidence && this.#hasWarned) throw new Violation("no false warning", outcome);
     if (missing.length > 0 && error === undefined && !this.#hasWarned) {
       throw new Violation("no message is skipped", outcome);
     }

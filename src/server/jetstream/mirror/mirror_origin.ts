@@ -218,6 +218,7 @@ export class OriginApi {
       const next = await this.nextSequence(from);
       return typeof next === "number" ? next : undefined;
     });
+    if (sequence === 0) return "verified";
     const held = sequence === undefined ? undefined : messageIn(await this.#get({ seq: sequence }));
     return held === undefined ? "incomparable" : this.#compare(held, progress);
   }

@@ -70,8 +70,8 @@ Deno.test("the content of a message counts, also of the last one before a delete
     assert.deepEqual(outcomes, ["verified", "stop", "warns"]);
   }
   const { world, outcome } = fixture([3, 7], { opt_start_seq: 4 });
-  world.copies = copyOf(3, "data");
-  assert.deepEqual([await outcome(), await outcome({ wasRestarted: true })], ["unproven", "verified"]);
+  world.copies = copyOf(3, "other");
+  assert.deepEqual([await outcome(), await outcome({ wasRestarted: true })], ["verified", "stop"]);
 });
 
 Deno.test("a new copy checks nothing, and a reply that describes the stream saves the lookups", async () => {
@@ -90,7 +90,7 @@ Deno.test("a passing error is returned, and a denied lookup is replaced by a con
     handlers[operation] = () => apiError(10008, 503);
     assert.equal(await outcome(), 10008);
   }
-  const cases = [[5, 1, "verified"], [6, 1, "unproven"], [5, 2, "warns"]] as const;
+  const cases = [[5, 1, "verified"], [6, 1, "warns"], [5, 2, "warns"]] as const;
   for (const [sequence, number, expected] of cases) {
     const { handlers, clock, deliver, outcome } = fixture([1, 6]);
     delete handlers["STREAM.MSG.GET"];

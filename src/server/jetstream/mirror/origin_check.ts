@@ -121,7 +121,8 @@ export function continuationOf(verdict: Verdict, situation: Situation): Continua
     const problem = `its consumer ${consumer.name} begins before opt_start_seq, and would empty a work queue`;
     return { kind: "stop", error: failure(`${problem}: allow STREAM.INFO of the origin, then delete that consumer`) };
   }
-  return { kind: "read", isVerified: verdict === "verified", warns: verdict === "unverified" && skips };
+  const isVerified = verdict === "verified";
+  return { kind: "read", isVerified, warns: skips && !isVerified };
 }
 
 /** On a work queue of nats-server 2.14, an ack deletes all earlier messages, whatever the consumer's filter. */

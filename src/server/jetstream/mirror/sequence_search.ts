@@ -2,7 +2,7 @@
 import type { Sequence } from "../../../protocol/units.ts";
 
 /**
- * Returns the last sequence from `first` to `last` that exists; `undefined` if there is none, or if a lookup fails. `next`
+ * Returns the last sequence from `first` to `last` that exists: 0 if there is none, `undefined` if a lookup fails. `next`
  * returns the first one from its argument on, Infinity if there is none, and `undefined` for a failure. The number of
  * lookups is logarithmic in the result's distance from `last`.
  */
@@ -20,5 +20,5 @@ export async function lastSequenceIn(
     if (sequence <= last) found = sequence;
     else last = from - 1;
   }
-  return found;
+  return found ?? 0;
 }

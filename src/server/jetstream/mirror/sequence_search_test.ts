@@ -5,7 +5,7 @@ Deno.test("the search finds the last sequence of a range among any sequences", a
   for (let bits = 0; bits < 1 << 10; bits++) {
     const held = Array.from({ length: 10 }, (_, i) => i + 1).filter((sequence) => bits >> sequence - 1 & 1);
     const found = await lastSequenceIn(2, 9, (from) => Promise.resolve(held.find((each) => each >= from) ?? Infinity));
-    assert.equal(found, held.findLast((each) => each >= 2 && each <= 9));
+    assert.equal(found, held.findLast((each) => each >= 2 && each <= 9) ?? 0);
   }
 });
 
