@@ -281,10 +281,11 @@ export class AccountJetStream {
     this.#ready.resolve();
   }
 
-  async #purgeOffline(channel: string): Promise<void> {
-    await rebuildEmpty(this.#common, channel);
+  async #purgeOffline(channel: string): Promise<number> {
+    const count = await rebuildEmpty(this.#common, channel);
     this.onStreams({ kind: "stream changed", channel });
     this.#scheduler.changed(channel);
+    return count;
   }
 
   /** Called when this server stops leading. */

@@ -209,6 +209,7 @@ export class MemoryAdmission {
   #refuse(node: string | undefined): string {
     this.refused++;
     const whose = node === undefined ? "the server" : `node ${JSON.stringify(node)}`;
-    return `insufficient memory: ${whose} has no room for more state; purge or delete streams, or give it more memory`;
+    return `insufficient memory: ${whose} has no room for more state; purge or delete streams, delete consumers, ` +
+      "or give it more memory";
   }
 }

@@ -77,10 +77,15 @@ export async function rebuildStreams(
   }
 }
 
-/** Purges an offline stream. Its messages are read once more, for the positions of its sources. Rejects with StoreFailed. */
-export async function rebuildEmpty(deps: StreamDependencies, name: string): Promise<void> {
+/**
+ * Purges an offline stream. Its messages are read once more, for the positions of its sources. Returns the store's count of
+ * them, which may include removed ones. Rejects with StoreFailed.
+ */
+export async function rebuildEmpty(deps: StreamDependencies, name: string): Promise<number> {
+  const count = deps.recorder.channels.get(name)?.messages.count ?? 0;
   await rebuildStream(deps, name, true);
   await deps.recorder.policy.flush();
+  return count;
 }
 
 /** Reads all messages of an indexed stream, and those within the duplicate window of a channel-backed one. */
@@ -117,7 +122,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
     if (replay === undefined || memory === undefined || memoryOfMessages(stream) < checked + CHECKED_GROWTH) continue;
     checked = memoryOfMessages(stream);
     if (memory.roomAtStart >= 0) continue;
-    replay.abandon();
+    replay.abandon(messages.bytes);
     memory.freed();
     return deps.log.error(
       `Stream "${stream.config.name}" is offline, because its index does not fit into the memory. Its messages are ` +

@@ -134,14 +134,18 @@ export class Replay {
     }
   }
 
-  /** Drops what was taken, and leaves the stream offline. Nothing has been recorded, so the next start begins again. */
-  abandon(): void {
+  /**
+   * Drops what was taken, and leaves the stream offline. Nothing has been recorded, so the next start begins again.
+   * `storedBytes` count against the storage limits meanwhile.
+   */
+  abandon(storedBytes: number): void {
     const stream = this.#stream;
     assert(!this.#index.isComplete, "only an incomplete index is abandoned");
     this.#index.clear();
     this.#index.removals = undefined;
     stream.ids.forgetBefore(Infinity);
     stream.isOffline = true;
+    countUsage(this.#context.state, stream, storedBytes);
   }
 
   /**

@@ -35,7 +35,7 @@ Deno.test("a replay expires the messages that have become too old, counts them, 
 Deno.test("an abandoned replay keeps nothing, and a later one brings the stream back", () => {
   const { machine, stream, replay } = replayOf(new StreamDriver({}, { clustered: false }).records, 2);
   machine.restoreMessageId(CHANNEL, { id: "x", sequence: 1, time: 1 });
-  replay.abandon();
+  replay.abandon(0);
   const { index, ids, isOffline } = stream;
   assert.deepEqual([index!.size, index!.removals, ids.find("x", -Infinity), isOffline], [
     0,

@@ -53,7 +53,8 @@ siteTest("a stream that does not fit is offline, and intact with more memory", L
 
 siteTest("a purge brings an offline stream back, with its sequence and its consumers", LARGE, async (site) => {
   let nats = await shrink(site);
-  assert.equal((await nats.api("STREAM.PURGE.K")).success, true);
+  const { purged } = await nats.api("STREAM.PURGE.K");
+  assert.ok(purged >= KEYS - 1 && purged <= KEYS + 1, `${purged}`);
   assert.equal((await nats.api("STREAM.INFO.K")).state.messages, 0);
   nats = await restartWith(site, LARGE);
   assert.equal((await put(nats, "K.a")).seq, KEYS + 2);
@@ -76,3 +77,17 @@ siteTest("an offline stream can be deleted", LARGE, async (site) => {
   nats = await restartWith(site, SMALL);
   assert.deepEqual((await nats.api("STREAM.NAMES")).streams, ["Z"]);
 });
+
+for (const removal of ["PURGE", "DELETE"]) {
+  siteTest(`an offline stream counts in its account's usage until a ${removal}`, LARGE, async (site) => {
+    let nats = await shrink(site);
+    const storage = async () => (await nats.api("INFO")).storage;
+    await site.sleep(60_000);
+    const offline = await storage();
+    nats = await restartWith(site, LARGE);
+    assert.ok(Math.abs(offline / await storage() - 1) < 0.1, `${offline} of ${await storage()}`);
+    nats = await restartWith(site, SMALL);
+    await nats.api(`STREAM.${removal}.K`);
+    assert.equal(await storage(), (await nats.api("STREAM.INFO.Z")).state.bytes);
+  });
+}

@@ -22,8 +22,8 @@ const MIRRORED_SKIP_MAX = 1_000_000;
 
 export interface PurgeDependencies extends CommitDependencies {
   readonly machine: Pick<Machine, "state">;
-  /** Brings an offline stream back, without its messages. Rejects with StoreFailed. */
-  purgeOffline?(channel: string): Promise<void>;
+  /** Brings an offline stream back, without its messages, and returns their count. Rejects with StoreFailed. */
+  purgeOffline?(channel: string): Promise<number>;
 }
 
 interface PurgeRequest {
@@ -54,17 +54,17 @@ export async function purge(
     return invalidJson(new SyntaxError(`unknown field "${unknown}": a purge has "filter", "seq" and "keep"`));
   }
   if ((asked.before > 0 && asked.keep > 0) || !isSubject(asked.filter)) return ApiErrors.badRequest;
+  let purged = 0;
   if (channel.stream.isOffline === true) {
     if (asked.filter !== ">" || asked.before > 0 || asked.keep > 0) {
       return streamNotPurged("the stream is offline, so only all of its messages can be purged");
     }
-    await deps.purgeOffline?.(name);
+    purged = await deps.purgeOffline?.(name) ?? 0;
   }
   if (!contents.knowsSequences) {
     return streamNotPurged("the stream's messages could not be read when the server started");
   }
   let operation: Operation = { kind: "purge", channel: name, incarnation, ...asked };
-  let purged = 0;
   if (advances(deps, channel, asked)) operation = { ...operation, advances: true };
   else if (!isIndexed(channel)) {
     if (!matches(asked.filter, name)) return { success: true, purged: 0 };
