@@ -3,15 +3,11 @@
  * Usage: `deno run -A scripts/bench_chart.ts <the benchmark's output> docs/performance.svg`
  */
 
-interface Figures {
-  readonly rate: number;
-  readonly cpu: number;
-}
-
+/** One figure per round, in ascending order. */
 interface Comparison {
-  readonly ours: Figures;
-  /** nats-server with `sync_interval: always`. */
-  readonly peer: Figures;
+  readonly rates: readonly number[];
+  /** To the rate of nats-server with `sync_interval: always` in the same round. */
+  readonly ratios: readonly number[];
 }
 
 interface Row {
@@ -60,13 +56,14 @@ function foundOrAdded<T>(list: T[], matches: (each: T) => boolean, added: T): T 
 }
 
 function comparisonOf(name: string, line: string): Comparison {
-  const figuresAt = (place: number): Figures => {
-    const [rate = 0, cpu = 0] = line.slice(NAME_LENGTH).split("|")[place]?.trim().split(/ +/).map(Number) ??
-      [];
-    if (!(rate > 0)) throw new Error(`a run of "${name}" has failed; run the benchmark again`);
-    return { rate, cpu };
+  const rounds = [...line.matchAll(/ (\d+)\/(\d+)/g)].map(([, ours, peer]) => [Number(ours), Number(peer)] as const);
+  if (rounds.length === 0 || rounds.flat().includes(0)) {
+    throw new Error(`a run of "${name}" has failed; run the benchmark again`);
+  }
+  return {
+    rates: rounds.map(([ours]) => ours).sort((a, b) => a - b),
+    ratios: rounds.map(([ours, peer]) => ours / peer).sort((a, b) => a - b),
   };
-  return { ours: figuresAt(0), peer: figuresAt(1) };
 }
 
 /** Such a workload measures latency only. */
@@ -78,30 +75,24 @@ export function tableOf({ title, rows }: Section): string {
   const lines = rows.map((row) => [
     row.name,
     ...SERIES.flatMap(([series]) => {
-      if (row[series] === undefined) return ["", "", ""];
-      const { ours, peer } = row[series];
-      const cpu = [ours, peer].map((each) => rounded(each.cpu, 2)).join("/");
-      return [
-        rounded(ours.rate, 3),
-        hasFixedRate(row) ? "" : (ours.rate / peer.rate).toFixed(2),
-        cpu,
-      ];
+      if (row[series] === undefined) return ["", ""];
+      return [withRange(row[series].rates), hasFixedRate(row) ? "" : withRange(row[series].ratios)];
     }),
   ]);
-  const head = [
-    "Workload",
-    "Per second",
-    "Ratio",
-    "CPU, µs",
-    "TLS: per second",
-    "Ratio",
-    "CPU, µs",
-  ];
+  const head = ["Workload", "Per second", "Ratio", "TLS: per second", "Ratio"];
   return `${title}:\n\n${[head, head.map(() => "-"), ...lines].map((cells) => `| ${cells.join(" | ")} |\n`).join("")}`;
 }
 
-function rounded(value: number, maximumSignificantDigits: number): string {
-  return value.toLocaleString("en-US", { maximumSignificantDigits });
+function median(sorted: readonly number[]): number {
+  return sorted[sorted.length >> 1] ?? NaN;
+}
+
+function withRange(sorted: readonly number[]): string {
+  return `${rounded(median(sorted))} (${rounded(Math.min(...sorted))}–${rounded(Math.max(...sorted))})`;
+}
+
+function rounded(value: number): string {
+  return value.toLocaleString("en-US", { maximumSignificantDigits: 2 });
 }
 
 export function chartOf(sections: readonly Section[]): string {
@@ -116,10 +107,10 @@ export function chartOf(sections: readonly Section[]): string {
       marks.push(text(10, y += ROW_HEIGHT, row.name));
       SERIES.forEach(([series, , color], place) => {
         if (row[series] === undefined) return;
-        const ratio = row[series].ours.rate / row[series].peer.rate;
+        const ratio = median(row[series].ratios);
         const [x, top] = [xOf(ratio), y - 16 + place * (BAR_HEIGHT + 1)];
         const box = `x="${Math.min(x, PARITY_X)}" y="${top}" width="${Math.abs(x - PARITY_X)}" height="${BAR_HEIGHT}"`;
-        const label = text(Math.max(x, PARITY_X) + 5, top + 10, ratio.toFixed(2), `font-size="11"`);
+        const label = text(Math.max(x, PARITY_X) + 5, top + 10, withRange(row[series].ratios), `font-size="11"`);
         marks.push(`<rect ${box} fill="${color}"/>`, label);
       });
     }

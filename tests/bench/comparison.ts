@@ -41,3 +41,11 @@ export function spread(millis: readonly number[]): string {
   );
   return `${middle} s (${least} to ${most})`;
 }
+
+/** Formats the median, minimum and maximum, each with two significant digits. */
+export function medianWithRange(values: readonly number[]): string {
+  const [middle, least, most] = [median(values), Math.min(...values), Math.max(...values)].map((value) =>
+    value.toLocaleString("en-US", { maximumSignificantDigits: 2 })
+  );
+  return `${middle} (${least}–${most})`;
+}

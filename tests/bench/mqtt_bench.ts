@@ -12,7 +12,7 @@ import { connectDevice, startMosquitto } from "../support/mqtt/mqtt_clients.ts";
 import { freePorts } from "../support/ports.ts";
 import { findProgram } from "../support/processes/programs.ts";
 import { Scenario } from "../support/scenario.ts";
-import { median } from "./comparison.ts";
+import { medianWithRange } from "./comparison.ts";
 import { canLimitMemory, limited, removeGroupOf } from "../support/processes/control_group.ts";
 import { serverCommand } from "../support/processes/server_process.ts";
 
@@ -133,13 +133,10 @@ if (go !== undefined && natsServer !== undefined && mosquitto !== undefined) {
       results.push([await measure(client, "ours", row), await measure(client, peer, row)]);
     }
     for (const unit of Object.keys(results[0]![0])) {
-      const [ours, theirs] = [0, 1].map((side) => median(results.map((pair) => pair[side]![unit]!))) as [
-        number,
-        number,
-      ];
-      console.log(
-        `${name}: ${ours.toFixed(0)} ${unit}, ${peer} ${theirs.toFixed(0)}, ratio ${(ours / theirs).toFixed(2)}`,
-      );
+      const pairs = results.map(([ours, theirs]) => [ours[unit] ?? NaN, theirs[unit] ?? NaN] as const);
+      const [ours, theirs] = ([0, 1] as const).map((side) => medianWithRange(pairs.map((pair) => pair[side])));
+      const ratio = medianWithRange(pairs.map(([ours, theirs]) => ours / theirs));
+      console.log(`${name}: ${ours} ${unit}, ${peer} ${theirs}, ratio ${ratio}`);
     }
   }
   Deno.removeSync(client.slice(0, client.lastIndexOf("/")), { recursive: true });

@@ -366,6 +366,10 @@ func main() {
 			}
 		}
 		line, ratios, first := fmt.Sprintf("%-32s", row.name), "", 0.0
+		byRound := ""
+		for round, own := range results[0] {
+			byRound += fmt.Sprintf(" %.0f/%.0f", own.rate, results[1][round].rate)
+		}
 		for i, all := range results {
 			slices.SortFunc(all, func(a, b result) int { return int(a.rate - b.rate) })
 			r := all[len(all)/2]
@@ -376,6 +380,6 @@ func main() {
 				ratios += fmt.Sprintf(" %.2f", first/r.rate)
 			}
 		}
-		fmt.Println(line + ratios)
+		fmt.Println(line + ratios + " | rounds:" + byRound)
 	}
 }
