@@ -13,6 +13,8 @@ export interface Product {
   readonly name: string;
   readonly command: readonly string[];
   readonly isOwn: boolean;
+  /** Further settings of its `jetstream` block. */
+  readonly jetStream?: string;
 }
 
 export const THIS_SERVER: Product = { name: "this server", command: serverCommand(), isOwn: true };
@@ -80,8 +82,8 @@ export class Deployment {
     this.nodes = ports.map(({ client, monitor, route }, i) => {
       const folder = `${fixture.folder}/${"abc"[i]}`;
       const routes = ports.map(({ route }) => `"nats://127.0.0.1:${route}"`);
-      const standalone =
-        `listen: 127.0.0.1:${client}\nhttp: 127.0.0.1:${monitor}\njetstream { store_dir: "${folder}" }\n`;
+      const jetStream = `jetstream { store_dir: "${folder}"\n${product.jetStream ?? ""} }`;
+      const standalone = `listen: 127.0.0.1:${client}\nhttp: 127.0.0.1:${monitor}\n${jetStream}\n`;
       const clustered = product.isOwn
         ? `jetstream: enabled\n${configuration(i, ports, fixture.folder)}`
         : `${standalone}server_name: n${i}\ncluster { name: local, listen: "127.0.0.1:${route}", routes: [${routes}] }`;
