@@ -38,3 +38,24 @@ for (const delay of [1, 150]) {
     );
   }
 }
+
+siteTest("a CONNECT that has waited almost too long is served by a new leader", { nodes: 3 }, async (site) => {
+  site.net.delay = (from, to) => from === "client" || to === "client" ? 0.1 : 150;
+  await Promise.all(site.nodes.map((node) => node.connect(node.name, DEVICE)));
+  for (const node of site.nodes) site.isolate(node);
+  // One CONNECT per node in each 100 ms, so that some time out at each step of the new leader.
+  const attempts: Promise<{ readonly isServed: boolean; readonly at: number }>[] = [];
+  for (let i = 0; i <= 140 || site.leader === undefined; i++) {
+    if (i === 140) site.cut.clear();
+    for (const node of i < 30 ? [] : site.nodes) {
+      const served = node.connect(`${node.name}${i}`, PERSISTENT).then(() => true, () => false);
+      attempts.push(served.then((isServed) => ({ isServed, at: site.clock.now() })));
+    }
+    await site.sleep(100);
+  }
+  const elected = site.clock.now();
+  const outcomes = await Promise.all(attempts);
+  assert.ok(outcomes.some(({ isServed }) => !isServed));
+  // A node learns of the leader half a round trip later.
+  assert.deepEqual(outcomes.filter(({ isServed, at }) => at > elected + (isServed ? 2_000 : 150)), []);
+});

@@ -23,6 +23,7 @@ export interface RequestOwner {
   readonly id: number;
   /** Receives the events that are not replies. */
   told(event: Exclude<BrokerEvent, { kind: "reply" | "detached" }>): void;
+  brokerChanged(): void;
   stranded(): void;
 }
 
@@ -135,6 +136,10 @@ export class BrokerRequests implements Attachment {
     if (event.kind === "detached") return this.attach();
     if (event.kind === "evicted" && event.text !== undefined) this.#end();
     this.#owner.told(event);
+  }
+
+  brokerChanged(): void {
+    this.#owner.brokerChanged();
   }
 
   stranded(): void {

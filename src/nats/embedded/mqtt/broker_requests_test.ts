@@ -6,7 +6,8 @@ import { Uplink } from "./uplink.ts";
 Deno.test("above the total limit, only a connection with a request in flight waits, until its reply", async () => {
   const uplink = new Uplink(undefined, { node: "a", process: "1" });
   uplink.pendingLimit = 15_000;
-  const connect = (id: number) => new BrokerRequests(uplink, { id, told() {}, stranded() {} }, {} as Claim);
+  const owner = { told() {}, brokerChanged() {}, stranded() {} };
+  const connect = (id: number) => new BrokerRequests(uplink, { id, ...owner }, {} as Claim);
   const [first, second, idle] = [connect(1), connect(2), connect(3)];
   const message = { subject: "a", properties: new Uint8Array(0), payload: new Uint8Array(10_000) };
   const publish = () => ({ kind: "publish", message: message as unknown as MqttMessage }) as NumberedRequest;

@@ -76,6 +76,10 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.disconnect({ reason: this.isAccepted && reason === Reason.unavailable ? Reason.busy : reason, text });
   }
 
+  brokerChanged(): void {
+    if (!this.isAccepted) this.expectBroker();
+  }
+
   stranded(): void {
     // A CONNECT has its own timeout.
     if (this.isAccepted) this.disconnect(NO_BROKER);

@@ -8,7 +8,7 @@ import { type BrokerEvent, type NodeRequest, textOf } from "../../../protocol/mq
 import type { Millis } from "../../../protocol/units.ts";
 import { type NodeChannel, TICK } from "./node_channel.ts";
 
-/** After this silence another broker is accepted whatever its term. */
+/** A link is kept for this silence. After it, another broker is accepted whatever its term. */
 const SUSPECT_TIME: Millis = 2_000;
 /** The node closes its connections before the broker would publish their wills. */
 const GIVE_UP_TIME: Millis = NODE_TIMEOUT - 2 * TICK;
@@ -22,6 +22,8 @@ export interface Attachment {
   /** Claims the session again, and repeats the requests that have no reply. */
   attach(): void;
   received(event: BrokerEvent): void;
+  /** The broker of a new term has appeared. It is not to blame for the time that requests have waited so far. */
+  brokerChanged(): void;
   /** No broker has been reachable for too long. */
   stranded(): void;
 }
@@ -51,7 +53,11 @@ export class Uplink {
   #local: LocalBroker | undefined;
   #current: Current | undefined;
   #attempts = 0;
+  #highestTerm = -Infinity;
+  /** Since the last frame of any broker. */
   #silentTicks = 0;
+  /** Since the last frame of the current link, or since it was opened. */
+  #linkSilentTicks = 0;
 
   /** `channel` is absent on a server without routes. */
   constructor(channel: NodeChannel | undefined, identity: { readonly node: string; readonly process: string }) {
@@ -79,17 +85,30 @@ export class Uplink {
   tick(): void {
     if (this.#local !== undefined) this.#consider(this.#local, this.#local.term);
     this.#silentTicks++;
+    this.#linkSilentTicks++;
     this.#current?.heartbeat();
     if (this.#silentTicks * TICK < GIVE_UP_TIME) return;
-    this.#drop();
+    if (this.#isSuspect) this.#drop();
     for (const attachment of [...this.attachments.values()]) attachment.stranded();
+  }
+
+  get #isSuspect(): boolean {
+    return this.#linkSilentTicks * TICK >= SUSPECT_TIME;
+  }
+
+  #heard(): void {
+    this.#silentTicks = this.#linkSilentTicks = 0;
   }
 
   #consider(broker: LocalBroker | string, term: number): void {
     const current = this.#current;
     if (current?.broker === broker) return;
-    if (current !== undefined && term <= current.term && this.#silentTicks * TICK < SUSPECT_TIME) return;
+    if (current !== undefined && term <= current.term && !this.#isSuspect) return;
     this.#drop();
+    this.#linkSilentTicks = 0;
+    // Once per term, so that links that never work do not keep a client from trying another node.
+    if (term > this.#highestTerm) { for (const attachment of this.attachments.values()) attachment.brokerChanged(); }
+    this.#highestTerm = Math.max(this.#highestTerm, term);
     this.#current = typeof broker === "string" ? this.#openRemote(broker, term) : this.#openLocal(broker);
     this.send({ kind: "hello", ...this.#identity, attempt: ++this.#attempts });
     // After a partition, the first beacons may be those of a broker that has stopped. Wills wait for its first reply.
@@ -115,10 +134,10 @@ export class Uplink {
     const current: Current = {
       ...{ broker, term: broker.term },
       send: (request) => broker.listener.received(link, request),
-      heartbeat: () => this.#silentTicks = 0,
+      heartbeat: () => this.#heard(),
       close: () => broker.listener.closed(link, false),
     };
-    this.#silentTicks = 0;
+    this.#heard();
     return current;
   }
 
@@ -129,7 +148,7 @@ export class Uplink {
     const address = channel.listen((frame) => {
       const events = end.receive(frame);
       if (events === undefined) return this.#drop();
-      this.#silentTicks = 0;
+      this.#heard();
       if (!hasReplied) this.#sendWills();
       hasReplied = true;
       for (const event of events) this.#dispatch(event);
