@@ -12,7 +12,7 @@ import type { SessionView } from "../../protocol/monitoring/mqtt_views.ts";
 import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import { Accepted } from "./accepted.ts";
 import type { AccountParts } from "./account_parts.ts";
-import { openStream } from "./broker_stream.ts";
+import { awaitEarlierCommits, openStream } from "./broker_stream.ts";
 import { Captures } from "./captures.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import { fullQueuesOf } from "./full_queues.ts";
@@ -20,7 +20,7 @@ import { type Run, viewOf } from "./inspection.ts";
 import { NatsPublishes } from "./nats_publishes.ts";
 import { Publications } from "./publications.ts";
 import { Reassignment } from "./reassignment.ts";
-import { recover } from "./recovery.ts";
+import { recover, type Recovered } from "./recovery.ts";
 import { isMergeDue, mergeRestored } from "./restored_state.ts";
 import { Retained } from "./retained.ts";
 import { Rights } from "./rights.ts";
@@ -50,6 +50,8 @@ export interface Beginning {
   /** Resolves when the streams can be read. */
   readonly ready: Promise<void>;
   readonly delay: Millis;
+  /** Whether another broker has served the account in this term. A leader has applied the entries of earlier terms. */
+  readonly hasPredecessor: boolean;
   /** Whether its predecessor has found the disk full. */
   readonly wasFull: boolean;
   /** Its predecessor's {@link AccountBroker.unwritten}. */
@@ -76,6 +78,8 @@ export class AccountBroker {
   #isRunning = false;
   #isClosed = false;
   #isRecovered = false;
+  /** Whether some of the tasks that have waited for the recovery have yet to run. */
+  #hasBacklog = true;
   #tap: AccountTap | undefined;
   #handlers: Handlers | undefined;
   #dueWills: Will[] = [];
@@ -176,13 +180,31 @@ export class AccountBroker {
     return required(this.#handlers, "the recovered state of the MQTT broker");
   }
 
-  async #recover({ ready, delay, wasFull }: Beginning): Promise<void> {
+  async #recover({ ready, delay, hasPredecessor, wasFull }: Beginning): Promise<void> {
     const deps = this.#deps;
     await ready;
     if (delay > 0) await sleep(deps.clock, delay);
     if (this.#isClosed) return;
-    const channel = await openStream(deps);
-    if (this.#isClosed) return;
+    const earlier = awaitEarlierCommits(deps);
+    // An entry of a predecessor may still be in flight, and the stream must not be read before it is applied.
+    if (hasPredecessor) await earlier;
+    const [recovered] = await Promise.all([this.#read(), earlier]);
+    if (recovered === undefined || this.#isClosed) return;
+    const { parts, sessions } = this.#ready;
+    if (wasFull) parts.log.refuseUntil(deps.clock.now() + FULL_TIME);
+    for (const session of recovered.sessions) sessions.recovered(session);
+    this.#dueWills = [...recovered.dueWills];
+    await adoptRetained(parts);
+    await this.#resumeWills();
+    this.#isRecovered = true;
+    this.#schedule(() => void (this.#hasBacklog = false));
+  }
+
+  /** Builds the handlers from the stream. Returns `undefined` if the broker is closed before that. */
+  async #read(): Promise<Recovered | undefined> {
+    const deps = this.#deps;
+    const channel = this.#isClosed ? undefined : await openStream(deps);
+    if (channel === undefined || this.#isClosed) return undefined;
     const tap = this.#tap = deps.host.tap(deps.account, (message, isReply) => this.#fromNats(message, isReply));
     const log = new SessionLog(deps, channel, this.#failed);
     const retained = new Retained(log);
@@ -207,13 +229,7 @@ export class AccountBroker {
     };
     const recovered = await recover(parts);
     await parts.accepted.recover();
-    if (this.#isClosed) return;
-    if (wasFull) log.refuseUntil(deps.clock.now() + FULL_TIME);
-    for (const session of recovered.sessions) sessions.recovered(session);
-    this.#dueWills = [...recovered.dueWills];
-    await adoptRetained(parts);
-    await this.#resumeWills();
-    this.#isRecovered = true;
+    return recovered;
   }
 
   async #resumeWills(): Promise<void> {
@@ -338,7 +354,10 @@ export class AccountBroker {
         const ready = this.#handlers?.parts.log.whenReady();
         if (isLater(ready)) await ready;
         if ((++count % STEPS_PER_CHECK > 0 && !isLater(done)) || clock.now() < sliceEnd) continue;
-        await yieldToInput(clock);
+        const pause = yieldToInput(clock);
+        // The backlog shares one commit, or all but its first slice would wait for a second round trip.
+        if (this.#hasBacklog) this.#handlers?.parts.log.holdUntil(pause);
+        await pause;
         sliceEnd = clock.now() + SLICE_TIME;
       }
     }

@@ -67,6 +67,8 @@ export class Broker implements MqttInspector {
   readonly #links = new Map<NodeLink, Map<number, { readonly peer: Peer; readonly account: Served }>>();
   /** By the account's name in NATS. They outlive the recoveries of its broker. */
   readonly #traffic = new Map<string, Traffic>();
+  /** By the account's name in the replicated state: the term in which its last broker began. */
+  readonly #terms = new Map<string, number>();
   readonly #services = new Map<string, Cancel>();
   readonly #server: AccountDependencies["server"];
   #stopServing: Cancel | undefined;
@@ -110,10 +112,9 @@ export class Broker implements MqttInspector {
   }
 
   lead(): void {
-    const { host, journal } = this.#deps;
     this.#openStoredAccounts();
     this.#servePublishes();
-    this.#stopServing = host.serve(journal.describe?.().term ?? 0, {
+    this.#stopServing = this.#deps.host.serve(this.#term, {
       received: (link, request) => this.#receive(link, request),
       closed: (link, isLost) => this.#closed(link, isLost),
     });
@@ -182,6 +183,10 @@ export class Broker implements MqttInspector {
     }
   }
 
+  get #term(): number {
+    return this.#deps.journal.describe?.().term ?? 0;
+  }
+
   #isEnabled(name: string): boolean {
     return this.#deps.accounts.limitsOf(name) !== undefined;
   }
@@ -208,7 +213,9 @@ export class Broker implements MqttInspector {
       outcomes: this.#outcomes,
       held: { sessionBytes: 0, receipts: 0 },
     };
-    const broker = new AccountBroker(deps, { ready, delay, wasFull, inherited, failed });
+    const hasPredecessor = this.#terms.get(key) === this.#term;
+    this.#terms.set(key, this.#term);
+    const broker = new AccountBroker(deps, { ready, delay, hasPredecessor, wasFull, inherited, failed });
     const served: Served = { broker, key, since: clock.now() + delay, peers: new Set() };
     this.#accounts.set(account, served);
     return served;

@@ -19,12 +19,15 @@ export class StreamUnusable extends Error {
   }
 }
 
+/** Resolves when the entries that are in flight in a cluster have been applied. Rejects with NotCommitted. */
+export async function awaitEarlierCommits(deps: AccountDependencies): Promise<void> {
+  const channel = deps.machine.state.streams.get(STREAM_NAME);
+  if (channel !== undefined && deps.journal.confirm !== undefined) await commitBarrier(deps, channel);
+}
+
 /** Rejects with StreamUnusable or NotCommitted. */
 export async function openStream(deps: AccountDependencies): Promise<IndexedChannel> {
   const { machine: { state }, journal, clock } = deps;
-  // An entry of a failed predecessor may still be in flight, and the stream must not be read before it is applied.
-  const earlier = state.streams.get(STREAM_NAME);
-  if (earlier !== undefined && journal.confirm !== undefined) await commitBarrier(deps, earlier);
   const present = state.streams.get(STREAM_NAME);
   if (present === undefined && state.streams.has(loadingName(STREAM_NAME))) {
     throw new StreamUnusable("unreadable", "it is being restored");

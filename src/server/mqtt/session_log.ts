@@ -2,6 +2,9 @@
  * The only writer of an account's stream. It gives each record its sequence at once, commits in batches, and runs
  * callbacks when everything before them is committed. After a failure it does nothing more, and its owner starts again
  * from the stream.
+ *
+ * Each round of commits takes one round trip to a quorum. A batch's removals must follow its appends, so they are
+ * committed in the next round, beside the appends of the next batch.
  */
 import { type Cancel, sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
@@ -65,7 +68,10 @@ class Batch {
   needsRemovals = false;
   /** Whether a callback sends a reply that a deposed leader must not send. */
   needsQuorum = false;
+  /** Whether the removals so far are due, although no callback waits for them. */
+  hasDueRemovals = false;
 
+  /** Whether the callbacks wait for anything. */
   get hasWork(): boolean {
     return this.needsAppends || this.needsRemovals || this.needsQuorum;
   }
@@ -80,13 +86,18 @@ export class SessionLog {
   /** Appends that need space are refused until then. */
   #fullUntil: Millis = -Infinity;
   #open = new Batch();
-  /** The batch whose callbacks have not all run. */
+  /** The last batch whose callbacks have not all run. */
   #inFlight: Batch | undefined;
+  /** The batch whose appends are committed, and whose callbacks wait for the removals of the next round. */
+  #carried: Batch | undefined;
   #isWriting = false;
   #isScheduled = false;
+  #isHeld = false;
   #isClosed = false;
   #spare: MessagePacker | undefined;
   #removals = new Set<Sequence>();
+  /** The removals that wait for the appends in flight, or for the next round. */
+  #nextRemovals = new Set<Sequence>();
   #removalsInFlight = new Set<Sequence>();
   #cancelTimer: Cancel | undefined;
   #cancelDeferred: Cancel | undefined;
@@ -214,14 +225,14 @@ export class SessionLog {
       this.#cancelDeferred = undefined;
       this.#dropRemoved();
       this.#needAppends();
-      if (this.#removals.size > 0) this.commitRemovals();
+      this.#releaseRemovals();
     });
   }
 
   /** If all deferred records are removed already, none is written, and their sequences are used again. */
   #dropRemoved(): void {
-    const { packer, hasWork, defersMessage } = this.#open;
-    if (packer === undefined || hasWork || defersMessage || this.#isWriting) return;
+    const { packer, hasWork, hasDueRemovals, defersMessage } = this.#open;
+    if (packer === undefined || hasWork || hasDueRemovals || defersMessage || this.#isWriting) return;
     const first = this.#next - packer.count;
     for (let each = first; each < this.#next; each++) if (!this.#removals.has(each)) return;
     while (this.#next > first) this.#removals.delete(--this.#next);
@@ -256,8 +267,14 @@ export class SessionLog {
     const { clock } = this.#deps;
     this.#cancelTimer ??= clock.wakeAt(clock.now() + DISCARD_DELAY, () => {
       this.#cancelTimer = undefined;
-      if (this.#removals.size > 0) this.commitRemovals();
+      this.#releaseRemovals();
     });
+  }
+
+  #releaseRemovals(): void {
+    if (this.#removals.size === 0) return;
+    this.#open.hasDueRemovals = true;
+    this.#schedule();
   }
 
   /** Makes later callbacks wait for all removals so far. */
@@ -268,7 +285,7 @@ export class SessionLog {
 
   /** Whether the record is about to be removed. */
   isRemoving(sequence: Sequence): boolean {
-    return this.#removals.has(sequence) || this.#removalsInFlight.has(sequence);
+    return this.#removals.has(sequence) || this.#nextRemovals.has(sequence) || this.#removalsInFlight.has(sequence);
   }
 
   /** Runs `callback` after all earlier ones, once the appends and removals before it are committed. */
@@ -381,33 +398,72 @@ export class SessionLog {
     this.#deps.clock.soon(() => this.flush());
   }
 
-  /** Begins the next commit, unless one is in flight. */
+  /** Begins no round during a pause of the caller, who has more to append. */
+  holdUntil(pause: Promise<void>): void {
+    this.#isHeld = true;
+    void pause.then(() => {
+      this.#isHeld = false;
+      this.#schedule();
+    });
+  }
+
+  get #isDue(): boolean {
+    return this.#open.hasWork || this.#open.hasDueRemovals || this.#nextRemovals.size > 0;
+  }
+
+  /** Begins the next round, unless one is in flight. */
   flush(): void {
     this.#isScheduled = false;
-    if (this.#isWriting || !this.#open.hasWork) return;
+    if (this.#isWriting || this.#isHeld || !this.#isDue) return;
     this.check();
     if (this.#isClosed) return;
     this.#isWriting = true;
     this.#write().then(() => {
       this.#isWriting = false;
-      if (this.#open.hasWork) this.#schedule();
+      if (this.#isDue) this.#schedule();
     }, (error) => this.#fail(error));
   }
 
   async #write(): Promise<void> {
-    if (this.#open.packer !== undefined) this.onBatchEnd?.();
-    const batch = this.#inFlight = this.#open;
+    const carried = this.#carried;
+    this.#removalsInFlight = this.#nextRemovals;
+    this.#nextRemovals = new Set();
+    const batch = this.#takeBatch();
+    await this.#commitRound(batch);
+    this.#carried = batch.needsRemovals && this.#nextRemovals.size > 0 ? batch : undefined;
+    if (carried !== undefined) await this.#runCallbacks(carried);
+    if (this.#carried === undefined) await this.#runCallbacks(batch);
+  }
+
+  /** Deferred appends stay in the open batch while only the removals of an earlier one are due. */
+  #takeBatch(): Batch {
+    const batch = this.#open;
+    if (!batch.hasWork && !batch.hasDueRemovals) return new Batch();
+    if (batch.packer !== undefined) this.onBatchEnd?.();
+    this.#inFlight = batch;
     this.#open = new Batch();
-    if (batch.needsRemovals) [this.#removalsInFlight, this.#removals] = [this.#removals, new Set()];
+    if (batch.needsRemovals || batch.hasDueRemovals) {
+      // A record that replaces another is durable before that one is removed.
+      if (batch.packer !== undefined) this.#nextRemovals = this.#removals;
+      else this.#removalsInFlight = this.#removalsInFlight.union(this.#removals);
+      this.#removals = new Set();
+    }
     this.#onTaken?.();
     this.#onTaken = undefined;
-    const hasRemovals = this.#removalsInFlight.size > 0;
-    if (batch.packer !== undefined) await this.#commitAppends(batch.packer);
-    else if (!hasRemovals && batch.needsQuorum && await this.#deps.journal.confirm?.() === false) {
+    return batch;
+  }
+
+  /** Settles when no commit is in flight, because a successor reads the stream after a failure. */
+  async #commitRound({ packer, needsQuorum }: Batch): Promise<void> {
+    const commits = this.#removalsInFlight.size > 0 ? [this.#commitRemovals()] : [];
+    if (packer !== undefined) commits.push(this.#commitAppends(packer));
+    for (const result of await Promise.allSettled(commits)) if (result.status === "rejected") throw result.reason;
+    if (commits.length === 0 && needsQuorum && await this.#deps.journal.confirm?.() === false) {
       throw new NotCommitted("not-leader", "this server no longer leads");
     }
-    // A record that replaces another is durable before that one is removed.
-    if (hasRemovals) await this.#commitRemovals();
+  }
+
+  async #runCallbacks(batch: Batch): Promise<void> {
     // A callback may add further ones.
     for (const pauses = new Pauses(this.#deps.clock); batch.callbacks.length > 0;) {
       for (const [i, callback] of batch.callbacks.splice(0).entries()) {
@@ -415,7 +471,7 @@ export class SessionLog {
         if (i % STEPS_PER_CHECK === STEPS_PER_CHECK - 1 && pauses.isDue) await pauses.pause();
       }
     }
-    this.#inFlight = undefined;
+    if (this.#inFlight === batch) this.#inFlight = undefined;
   }
 
   async #commitAppends(packer: MessagePacker): Promise<void> {
