@@ -12,6 +12,8 @@ import { launchScript } from "./edge_site.ts";
 
 /** Between two publishes, in milliseconds. */
 const INTERVAL = 250;
+/** Between two reads of a device's log, in milliseconds. */
+const LOG_INTERVAL = 25;
 
 /** What has become of one client's messages. */
 export class Traffic {
@@ -20,8 +22,26 @@ export class Traffic {
   readonly received = new Set<number>();
   /** Why the library has given up. */
   failure: string | undefined;
+  /** The number of an MQTT client's CONNACKs. */
+  accepted = 0;
+  #closedAt: number | undefined;
+  #endedPauses = 0;
 
   constructor(readonly name: string, readonly host: string) {}
+
+  /** The milliseconds that an MQTT client has spent between a close and its next connection. It chooses these. */
+  get ownDelay(): number {
+    return this.#endedPauses + (this.#closedAt === undefined ? 0 : performance.now() - this.#closedAt);
+  }
+
+  closed(): void {
+    this.#closedAt ??= performance.now();
+  }
+
+  dialed(): void {
+    this.#endedPauses = this.ownDelay;
+    this.#closedAt = undefined;
+  }
 
   /** Whether a message after `number` was acknowledged and received. */
   hasPassed(number: number): boolean {
@@ -31,8 +51,8 @@ export class Traffic {
 
 type Start = (fixture: Scenario, address: string, traffic: Traffic) => Promise<void>;
 
-function repeat(fixture: Scenario, task: () => void): void {
-  const timer = setInterval(task, INTERVAL);
+function repeat(fixture: Scenario, interval: number, task: () => void): void {
+  const timer = setInterval(task, interval);
   fixture.finally(() => clearInterval(timer));
 }
 
@@ -43,7 +63,7 @@ function keepPublishing(
   publish: (text: string) => Promise<unknown>,
   window = Infinity,
 ): void {
-  repeat(fixture, () => {
+  repeat(fixture, INTERVAL, () => {
     if (traffic.sent - traffic.acked.size >= window) return;
     const number = ++traffic.sent;
     publish(`${number}`).then(() => traffic.acked.add(number), () => {});
@@ -56,6 +76,9 @@ const mqttJs: Start = async (fixture, address, traffic) => {
   const client = await mqtt.connectAsync(`mqtt://${address}`, { clientId: name, clean: false, will });
   fixture.finally(() => client.end(true));
   client.on("error", (error) => error instanceof mqtt.ErrorWithReasonCode && (traffic.failure = error.message));
+  client.on("close", () => traffic.closed());
+  client.on("reconnect", () => traffic.dialed());
+  client.on("packetreceive", ({ cmd }) => cmd === "connack" && traffic.accepted++);
   client.on("message", (_topic, payload) => traffic.received.add(Number(payload)));
   await client.subscribeAsync(name, { qos: 1 });
   // After a reconnect the library repeats one message per round trip, so it would never catch up without a window.
@@ -66,11 +89,13 @@ const paho: Start = async (fixture, address, traffic) => {
   const device = launchScript(fixture, "paho_device.py", [address, traffic.name, INTERVAL]);
   await device.line(/^sent/);
   let read = 0;
-  repeat(fixture, () => {
+  repeat(fixture, LOG_INTERVAL, () => {
     for (const line of device.lines.slice(read, read = device.lines.length)) {
       const [event, number] = line.split(" ");
       if (event === "sent") traffic.sent = Number(number);
       else if (event === "acked" || event === "received") traffic[event].add(Number(number));
+      else if (event === "closed" || event === "dialed") traffic[event]();
+      else if (event === "accepted") traffic.accepted++;
       else if (event === "refused" || event === "Traceback") traffic.failure = line;
     }
   });

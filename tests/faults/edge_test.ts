@@ -1,6 +1,6 @@
 /**
  * The edge profile: a cluster of small hosts on slow lines goes through outages while four client libraries use each
- * node. Prints how long they take to resume, which includes their own reconnect delays.
+ * node. Prints how long they take to resume. An MQTT client's pauses before it connects again are shown apart.
  */
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
@@ -12,23 +12,30 @@ import { canMakeEdgeSite, EdgeSite, NAMES } from "./edge_site.ts";
 /** In milliseconds. This is longer than a STAN client waits for replies to its pings. */
 const OUTAGE = 25_000;
 
-/** Waits for a leader, and then until each client has sent and received a new message. */
-async function allResume(site: EdgeSite, clients: readonly Traffic[], event: string): Promise<void> {
-  const secondsSince = (time: number) => ((performance.now() - time) / 1_000).toFixed(1);
+const seconds = (millis: number) => (millis / 1_000).toFixed(1);
+
+/** Waits until the client has sent and received a new message, and returns its figures. */
+async function resume(site: EdgeSite, client: Traffic, event: string): Promise<string> {
+  const { name, sent, accepted, ownDelay, acked: { size: ackCount } } = client;
   const began = performance.now();
-  const election = `${await site.leader()} leads after ${secondsSince(began)} s`;
-  const elected = performance.now();
-  const waits = await Promise.all(clients.map(async (client) => {
-    const { name, sent, acked: { size: ackCount } } = client;
-    let firstAck: string | undefined;
-    await eventually(() => {
-      assert.equal(client.failure, undefined, `${name} has given up: ${client.failure}`);
-      if (client.acked.size > ackCount) firstAck ??= secondsSince(elected);
-      return site.leaders.length > 0 && client.hasPassed(sent) || undefined;
-    }, `${event}: a message of ${name}`);
-    return `${name} ${firstAck}/${secondsSince(elected)}`;
-  }));
-  console.log(`${event}: ${election}; seconds to the first ack/a new delivery: ${waits.join(", ")}`);
+  const waited = () => seconds(performance.now() - began - (client.ownDelay - ownDelay));
+  let connack: string | undefined, firstAck: string | undefined;
+  await eventually(() => {
+    assert.equal(client.failure, undefined, `${name} has given up: ${client.failure}`);
+    if (client.accepted > accepted) connack ??= waited();
+    if (client.acked.size > ackCount) firstAck ??= waited();
+    return site.leaders.length > 0 && client.hasPassed(sent) || undefined;
+  }, `${event}: a message of ${name}`);
+  const pauses = client.ownDelay > ownDelay ? ` (+${seconds(client.ownDelay - ownDelay)} of its own)` : "";
+  return `${name} ${connack ?? "-"}/${firstAck}/${waited()}${pauses}`;
+}
+
+/** Waits for a leader, and then for each client. */
+async function allResume(site: EdgeSite, clients: readonly Traffic[], event: string): Promise<void> {
+  const began = performance.now();
+  const election = `${await site.leader()} leads after ${seconds(performance.now() - began)} s`;
+  const waits = await Promise.all(clients.map((client) => resume(site, client, event)));
+  console.log(`${event}: ${election}; seconds to CONNACK/the first ack/a new delivery: ${waits.join(", ")}`);
 }
 
 networkScenario(

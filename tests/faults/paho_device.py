@@ -2,7 +2,7 @@
 
 usage: paho_device.py <host> <name> <interval in ms>
 """
-import itertools, os, sys, threading, time
+import contextlib, itertools, os, queue, sys, threading, time
 import paho.mqtt.client as paho
 
 host, name, interval = sys.argv[1:]
@@ -15,11 +15,21 @@ def log(event, number):
 version = [paho.CallbackAPIVersion.VERSION1] if hasattr(paho, "CallbackAPIVersion") else []
 client = paho.Client(*version, name, clean_session=False)
 subscribed = threading.Event()
-client.on_connect = lambda _c, _u, _f, code: log("refused", code) if code else subscribed.is_set() or client.subscribe(name, 1)
+
+
+def on_connect(_client, _user, _flags, code):
+    log("refused" if code else "accepted", code)
+    if not code and not subscribed.is_set():
+        client.subscribe(name, 1)
+
+
+client.on_connect = on_connect
+client.on_socket_open = lambda *_: log("dialed", 0)
+client.on_socket_close = lambda *_: log("closed", 0)
 client.on_subscribe = lambda *_: subscribed.set()
 client.on_message = lambda _c, _u, message: log("received", message.payload.decode())
-acked = []
-client.on_publish = lambda _c, _u, packet: acked.append(packet)
+acked = queue.SimpleQueue()
+client.on_publish = lambda _c, _u, packet: acked.put(packet)
 client.will_set(f"wills/{name}", "gone", 1)
 client.connect(host)
 client.loop_start()
@@ -28,6 +38,7 @@ numbers = {}
 for number in itertools.count(1):
     log("sent", number)
     numbers[client.publish(name, str(number), 1).mid] = number
-    time.sleep(int(interval) / 1000)
-    while acked:
-        log("acked", numbers.pop(acked.pop()))
+    due = time.monotonic() + int(interval) / 1000
+    with contextlib.suppress(queue.Empty):
+        while True:
+            log("acked", numbers.pop(acked.get(timeout=max(0, due - time.monotonic()))))
