@@ -59,3 +59,10 @@ siteTest("a CONNECT that has waited almost too long is served by a new leader", 
   // A node learns of the leader half a round trip later.
   assert.deepEqual(outcomes.filter(({ isServed, at }) => at > elected + (isServed ? 2_000 : 150)), []);
 });
+
+siteTest("a new leader sets no deadline for an idle connection", { nodes: 3 }, async (site) => {
+  const wires = await Promise.all(site.followers.map((node) => node.connect(node.name, DEVICE)));
+  site.leader?.kill();
+  await site.sleep(30_000);
+  for (const wire of wires) assert.equal(await wire.publish("t", "x"), 0);
+});
