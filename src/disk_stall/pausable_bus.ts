@@ -34,6 +34,7 @@ export class PausableBus implements MessageBus {
   readonly push?: NonNullable<MessageBus["push"]>;
   readonly relax?: NonNullable<MessageBus["relax"]>;
   readonly caughtUp?: NonNullable<MessageBus["caughtUp"]>;
+  readonly paced?: NonNullable<MessageBus["paced"]>;
   readonly holdBack?: NonNullable<MessageBus["holdBack"]>;
   readonly claim?: NonNullable<MessageBus["claim"]>;
   readonly onTopology?: NonNullable<MessageBus["onTopology"]>;
@@ -57,6 +58,13 @@ export class PausableBus implements MessageBus {
     if (inner.push !== undefined) this.push = () => inner.push!();
     if (inner.relax !== undefined) this.relax = (relaxed) => inner.relax!(relaxed);
     if (inner.caughtUp !== undefined) this.caughtUp = (subject) => inner.caughtUp!(subject);
+    const paced = inner.paced?.bind(inner);
+    if (paced !== undefined) {
+      // A read that has waited must not touch a disk that has stalled meanwhile.
+      const resumed = () => new Promise<void>((resolve) => stall.enter(resolve));
+      this.paced = (audience, read) =>
+        paced(audience, (maxBytes) => stall.isOn ? resumed().then(() => read(maxBytes)) : read(maxBytes));
+    }
     if (inner.holdBack !== undefined) this.holdBack = (ready) => inner.holdBack!(ready);
     if (inner.claim !== undefined) this.claim = () => inner.claim!();
     if (inner.onTopology !== undefined) {

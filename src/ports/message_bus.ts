@@ -4,7 +4,7 @@
  * Publishing is refused while disconnected. Buffered redeliveries would flood out on reconnect, even for messages that
  * were acknowledged meanwhile.
  */
-import type { Millis } from "../protocol/units.ts";
+import type { Awaitable, Millis } from "../protocol/units.ts";
 import type { Provenance } from "../protocol/provenance.ts";
 
 /**
@@ -163,6 +163,12 @@ export interface MessageBus {
   caughtUp?(subject: SubjectBytes): Promise<void> | undefined;
 
   /**
+   * Calls `read`, which sends stored messages to `audience`, as soon as the server has memory for them: usually at once.
+   * `read` must stop after the message that reaches `maxBytes`. Absent if the output is another process's.
+   */
+  paced?<T>(audience: Audience, read: (maxBytes: number) => Awaitable<T>): Awaitable<T>;
+
+  /**
    * Stops reading from the publisher of the current message until `ready`, for two seconds at most. Absent if that
    * would block other publishers too.
    */
@@ -211,6 +217,23 @@ export interface MessageBus {
 
   /** Stops; nothing is delivered any more. Idempotent. */
   close(): Promise<void>;
+}
+
+/** Where stored messages go. It may change while a read waits. */
+export interface Audience {
+  /** The subject of the next message. */
+  readonly nextSubject: SubjectBytes | undefined;
+  /** Every subject that can take messages. Absent if there is only one. */
+  subjects?(): readonly SubjectBytes[];
+}
+
+/** Calls `read` through {@link MessageBus.paced}, or at once if the bus lacks that. */
+export function readPaced<T>(
+  bus: Pick<MessageBus, "paced">,
+  audience: Audience,
+  read: (maxBytes: number) => Awaitable<T>,
+): Awaitable<T> {
+  return bus.paced === undefined ? read(Infinity) : bus.paced(audience, read);
 }
 
 /** What a publisher of events needs. */

@@ -45,6 +45,7 @@ const FORWARDED = [
   "push",
   "relax",
   "caughtUp",
+  "paced",
   "holdBack",
   "claim",
   "requester",

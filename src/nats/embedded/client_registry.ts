@@ -5,6 +5,7 @@ import type { Authority } from "./authority.ts";
 import { ClientPorts, type ServerWithPorts } from "./client_ports.ts";
 import { type Client, OutputLimit } from "./clients/mod.ts";
 import type { Account } from "./delivery/mod.ts";
+import { StoredReads } from "./output/mod.ts";
 import { ClosedClients, type ShownServer, viewOfSession } from "./pages/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 import { watchWriteDeadlines } from "./sessions/mod.ts";
@@ -23,6 +24,7 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   readonly sessions = new Map<number, Client>();
   readonly closedClients = new ClosedClients();
   readonly output: OutputLimit = new OutputLimit(this);
+  readonly storedReads: StoredReads = new StoredReads(this.output, this.clock, this.limits);
   readonly globalAccount: Account;
   readonly clientPorts: ClientPorts;
   readonly tracing: TraceLoader;

@@ -10,6 +10,7 @@ import { newNonce } from "./identity.ts";
 import { InProcessBus } from "./bus/in_process_bus.ts";
 import { JetStreamGrants } from "./accounts/jetstream_grants.ts";
 import type { Message } from "./messages/message.ts";
+import type { StoredReads } from "./output/mod.ts";
 import { hasNoCredentials, type OwnLogin } from "./security/mod.ts";
 import { ServerComponent } from "./server_component.ts";
 
@@ -38,6 +39,7 @@ export class LocalBuses extends ServerComponent implements BusHost {
     load: (account: string) => void,
     describe: (origin: object) => object | undefined,
     readonly isMember: (serverId: string) => boolean,
+    readonly storedReads: () => StoredReads,
   ) {
     super(server);
     this.#describe = describe;

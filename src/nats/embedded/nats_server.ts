@@ -64,6 +64,7 @@ export class NatsServer extends ServerComponent implements SystemHost {
       (name) => authority.load(name),
       (origin) => requesterOf(origin, true),
       (id) => id === this.serverId || this.routes.list().some(({ remoteId }) => remoteId === id),
+      () => clients.storedReads,
     );
     const authority: Authority = this.#authority = new Authority(this, {
       operatorMode: ports.operatorMode,

@@ -5,7 +5,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
-import type { MessageBus } from "../../ports/message_bus.ts";
+import { type MessageBus, readPaced } from "../../ports/message_bus.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { bufferSizes } from "../../protocol/buffer_sizes.ts";
 import { withoutHeaders } from "../../protocol/messages/message_headers.ts";
@@ -232,11 +232,12 @@ export class Deliverer {
       let last = i;
       while (last + 1 < sequences.length && sequences[last + 1] === sequences[last]! + 1) last++;
       const before = this.outBytes;
-      const run = this.#sendRun(effect, i, from, sequences[last]!);
+      const { inboxBytes } = effect.subscription;
+      const send = (maxBytes: number) => this.#sendRun(effect, i, from, sequences[last]!, maxBytes);
+      const run = readPaced(this.#bus, { nextSubject: inboxBytes }, send);
       if (isLater(run)) return run.then((next) => next === i ? undefined : this.#deliverFrom(effect, next));
       if (run === i) return;
       i = run;
-      const { inboxBytes } = effect.subscription;
       // Backpressure: after a large send, wait until the subscriber has caught up.
       const isMuch = this.outBytes - before >= this.#readBytes / 4;
       const caughtUp = isMuch ? this.#bus.caughtUp?.(inboxBytes) : undefined;
@@ -247,7 +248,7 @@ export class Deliverer {
   }
 
   /** Sends the messages `from` to `to`, which begin at position `at`. Returns the next position, or `at` to stop. */
-  #sendRun(effect: Deliver, at: number, from: Sequence, to: Sequence): Awaitable<number> {
+  #sendRun(effect: Deliver, at: number, from: Sequence, to: Sequence, maxBytes: number): Awaitable<number> {
     const { name, stream } = effect.subscription.channel;
     if (!this.#recorder.channels.has(name)) return at;
     const { tracing } = this.#log;
@@ -267,7 +268,8 @@ export class Deliverer {
       return at;
     };
     try {
-      const next = this.#reader.read(name, from, to, this.#readBytes, (sequence, buffer, start, end) => {
+      const readBytes = Math.min(maxBytes, this.#readBytes);
+      const next = this.#reader.read(name, from, to, readBytes, (sequence, buffer, start, end) => {
         for (; expected < sequence; expected++) gone.push(expected);
         // A stream may have removed messages that the store still holds.
         if (stream !== undefined && !stream.contents.retains(sequence)) return true;

@@ -5,7 +5,7 @@ import type { NatsEndpoint } from "../../../ports/message_bus.ts";
 import type { Account, Delivery } from "../delivery/mod.ts";
 import type { InProcessBus } from "./in_process_bus.ts";
 import type { Message } from "../messages/message.ts";
-import type { Turn } from "../output/mod.ts";
+import type { StoredReads, Turn } from "../output/mod.ts";
 
 /** `api`: subscriptions to `$JS.…` receive nothing and announce no interest. `all`: the bus is disconnected. */
 export type Suspension = "none" | "api" | "all";
@@ -31,6 +31,8 @@ export interface BusHost {
   /** See `MessageBus.requester`. `account` is that of the bus. Absent if the bus serves no API. */
   requesterOf?(message: Message, account: string): object | undefined;
   isMember?(serverId: string): boolean;
+  /** Absent if the bus sends no stored messages. */
+  storedReads?(): StoredReads;
   /** `branch` is the account of a branch; `undefined` for any other bus. */
   suspension(branch: Account | undefined): Suspension;
   openBranch(root: InProcessBus, account: string): InProcessBus;

@@ -9,10 +9,12 @@ import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
 import { admits, BusSubscription } from "./bus_subscription.ts";
 import { claim } from "./claims.ts";
+import { recipientsOf } from "./recipients.ts";
 import { copyOf, emptyInbound, isNoResponders, noRespondersAt } from "./inbound_message.ts";
 import { InterestWatch } from "./interest_watch.ts";
 import { Message } from "../messages/message.ts";
 import type {
+  Audience,
   BusReply,
   BusSubscription as Listening,
   FurtherReplies,
@@ -23,7 +25,7 @@ import type {
   StoringStream,
 } from "../../../ports/message_bus.ts";
 import { CRLF, latin1Bytes, textOf, utf8, writeNumber } from "../../wire/frames.ts";
-import { type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
+import { type Awaitable, type Millis, type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
 import {
   type Interest,
   isSingleField,
@@ -241,6 +243,11 @@ export class InProcessBus implements MessageBus, Target {
       "outbox" in each && isFarBehind(each as Consumer, maxPending)
     );
     return slow && caughtUp(slow, clock, maxPending);
+  }
+
+  paced<T>(audience: Audience, read: (maxBytes: number) => Awaitable<T>): Awaitable<T> {
+    const reads = this.#host.storedReads?.();
+    return reads === undefined ? read(Infinity) : reads.run(recipientsOf(audience, this.#account), read);
   }
 
   /** Only a client is held back. A connection to another server carries the messages of many. */

@@ -3,9 +3,10 @@
  *
  * 1. Equal payloads are held once.
  * 2. Stored messages are not read, and publishers are held back, until the clients that keep reading have caught up.
- * 3. At the limit, clients are closed. Those that have stopped reading come first.
+ * 3. At the limit, clients that have stopped reading are closed.
+ * 4. Output that cannot be held back, such as a route's, closes reading clients too, but not below `max_pending`.
  *
- * Invariant: fewer than eight clients, or any number that have stopped reading, delay nobody.
+ * Invariant: clients that have stopped reading delay nobody, and neither do fewer than eight that are below the limit.
  */
 import type { Millis } from "../../../protocol/units.ts";
 import type { Client, ClientHost } from "./client.ts";
@@ -14,8 +15,8 @@ import type { Client, ClientHost } from "./client.ts";
 const CHECK_DIVISOR = 16;
 /** The shares of the limit at which the first two steps begin, and the most that one client counts for the second. */
 const SHARING = 1 / 8, PAUSING = 1 / 2, ONE_CLIENT = 1 / 16;
-/** A client whose write has taken this long has stopped reading. */
-const STALLED: Millis = 2_000;
+/** The share of the budget's pool that `max_pending` can claim. The rest is for input, read caches and garbage. */
+const POOL_SHARE = 3 / 4;
 const POLL_INTERVAL: Millis = 10;
 
 type Host = Pick<
@@ -47,26 +48,37 @@ export class OutputLimit {
     this.#server = server;
   }
 
-  get #limit(): number {
-    const { outputMemory, limits, memory } = this.#server;
-    return Math.floor(memory.bufferShare * Math.max(outputMemory, limits.maxPending));
+  /** The bytes that may wait for all clients together. */
+  get limit(): number {
+    const { limits, memory } = this.#server;
+    return this.#limitWith(Math.min(limits.maxPending, POOL_SHARE * memory.pool));
+  }
+
+  #limitWith(least: number): number {
+    const { outputMemory, memory } = this.#server;
+    return Math.floor(memory.bufferShare * Math.max(outputMemory, least));
   }
 
   /** Called before output is added. It may close any client. */
   check(): void {
-    const { slabs, turn } = this.#server;
-    if (slabs.allocated + slabs.payloads.offered < this.#checkedAt) return;
+    if (!this.#isReviewDue) return;
     this.#review();
-    const publisher = turn.source;
+    const publisher = this.#server.turn.source;
     // A connection to another server carries the messages of many.
     if (this.#pause !== undefined && this.#isClient(publisher)) publisher.heldBack = this.#pause.promise;
   }
 
-  /** Returns a promise if a stored message of `bytes` must not be read now. The caller asks again after it. */
+  /** Returns a promise while nothing should be added. It may close any client. */
+  crowded(): Promise<void> | undefined {
+    if (this.#pause === undefined && this.#isReviewDue) this.#review();
+    return this.#pause?.promise;
+  }
+
+  /** For a reader that paces itself: returns a promise if `bytes` must not be read now. The caller asks again after it. */
   wait(bytes: number): Promise<void> | undefined {
     if (this.#pause !== undefined) return this.#pause.promise;
     if (bytes === 0 || this.#checkedAt === Infinity) return undefined;
-    if (this.#admitted > SHARING * this.#limit) {
+    if (this.#admitted > SHARING * this.limit) {
       return this.#nextTurn ??= new Promise((resolve) => {
         const { clock } = this.#server;
         clock.wakeAt(clock.now() + 1, () => {
@@ -78,6 +90,11 @@ export class OutputLimit {
     this.#admitted += bytes;
   }
 
+  get #isReviewDue(): boolean {
+    const { slabs } = this.#server;
+    return slabs.allocated + slabs.payloads.offered >= this.#checkedAt;
+  }
+
   #isClient(source: object | undefined): source is Client {
     return source !== undefined && "id" in source && this.#server.sessions.get(source.id as number) === source;
   }
@@ -85,7 +102,7 @@ export class OutputLimit {
   #review(): void {
     const server = this.#server;
     const { slabs, slabs: { payloads } } = server;
-    const limit = this.#limit;
+    const { limit } = this;
     this.#checkedAt = limit / CHECK_DIVISOR;
     if (limit === Infinity) return;
     slabs.allocated = payloads.offered = 0;
@@ -104,14 +121,18 @@ export class OutputLimit {
   /** Whether the clients that keep reading have so much to read that nothing should be added. */
   get #isCrowded(): boolean {
     const { sessions, clock, slabs } = this.#server;
-    const [limit, now] = [this.#limit, clock.now()];
-    let [own, withShared] = [0, 0];
-    for (const client of sessions.values()) {
-      if (client.outbox.pending === 0 || isStalled(client, now)) continue;
-      own += Math.min(client.outbox.memory, ONE_CLIENT * limit);
-      withShared += Math.min(Math.max(client.outbox.memory, client.outbox.pending), ONE_CLIENT * limit);
-    }
-    return Math.min(own + slabs.payloads.bytes, withShared) >= PAUSING * limit;
+    const [limit, now] = [this.limit, clock.now()];
+    const held = (mostOfOne: number): number => {
+      let [own, withShared] = [0, 0];
+      for (const { outbox } of sessions.values()) {
+        if (outbox.pending === 0 || outbox.isStalled(now)) continue;
+        own += Math.min(outbox.memory, mostOfOne);
+        withShared += Math.min(Math.max(outbox.memory, outbox.pending), mostOfOne);
+      }
+      return Math.min(own + slabs.payloads.bytes, withShared);
+    };
+    const all = held(Infinity);
+    return all >= limit || (all >= PAUSING * limit && held(ONE_CLIENT * limit) >= PAUSING * limit);
   }
 
   #poll(): void {
@@ -127,20 +148,17 @@ export class OutputLimit {
   #closeSlowest(lagging: Client[], own: number, limit: number): void {
     const server = this.#server;
     const now = server.clock.now();
-    server.violations.error(() => `more than ${limit} bytes wait for clients: closing the slowest`);
-    lagging.sort((a, b) =>
-      Number(isStalled(b, now)) - Number(isStalled(a, now)) || b.outbox.pending - a.outbox.pending
-    );
+    const forReaders = this.#limitWith(server.limits.maxPending);
+    const isStalled = ({ outbox }: Client): boolean => outbox.isStalled(now);
+    lagging.sort((a, b) => Number(isStalled(b)) - Number(isStalled(a)) || b.outbox.pending - a.outbox.pending);
     for (const client of lagging) {
-      if (own + server.slabs.payloads.bytes <= limit) break;
+      const most = isStalled(client) ? limit : forReaders;
+      if (own + server.slabs.payloads.bytes <= most) break;
+      server.violations.error(() => `more than ${most} bytes wait for clients: closing the slowest`);
       own -= client.outbox.memory;
       server.slowConsumer(client);
       client.close("Slow Consumer (Pending Bytes)");
     }
-    server.options.reclaimMemory?.();
+    if (lagging[0]?.closed) server.options.reclaimMemory?.();
   }
-}
-
-function isStalled({ outbox: { writingSince } }: Client, now: Millis): boolean {
-  return writingSince !== 0 && now - writingSince >= STALLED;
 }

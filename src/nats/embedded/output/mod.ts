@@ -7,5 +7,6 @@ export { caughtUp, type Consumer, isFarBehind, readyInTime, slowDown } from "./b
 export { drain } from "./drain.ts";
 export { Outbox } from "./outbox.ts";
 export { Slabs } from "./slabs.ts";
+export { type Recipients, StoredReads } from "./stored_reads.ts";
 export { Turn } from "./turn.ts";
 export { SHARED_FROM } from "./shared_payloads.ts";

@@ -17,6 +17,8 @@ const SHARED_PART = 16 * 1024;
 const REFERENCE_BYTES = 256;
 /** So few bytes before a shared payload are copied, so that they do not keep a buffer. */
 const HEAD_MAX = 1024;
+/** A peer whose write has taken this long has stopped reading. */
+const STALLED: Millis = 2_000;
 
 interface Full {
   readonly slab: Uint8Array;
@@ -74,6 +76,11 @@ export class Outbox {
   /** The memory that only this outbox holds. */
   get memory(): number {
     return this.queued - this.#sharedBytes + this.buffer.length;
+  }
+
+  /** Whether the peer has stopped reading. */
+  isStalled(now: Millis): boolean {
+    return this.writingSince !== 0 && now - this.writingSince >= STALLED;
   }
 
   /** Whether a payload of this size should go through {@link share}. */

@@ -1,9 +1,16 @@
 /** One consumer while this server leads: its receivers, its dispatch passes and its timer. */
 import type { ClusterClock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { MessageBus } from "../../../ports/message_bus.ts";
+import { type MessageBus, readPaced } from "../../../ports/message_bus.ts";
 import { MILLISECOND, pauseLeft } from "../../../protocol/jetstream/mod.ts";
-import { isLater, type Millis, millisFromNanos, type Offset, type Sequence } from "../../../protocol/units.ts";
+import {
+  type Awaitable,
+  isLater,
+  type Millis,
+  millisFromNanos,
+  type Offset,
+  type Sequence,
+} from "../../../protocol/units.ts";
 import { ackCapacity, type Consumer, DELIVERY_BATCH, hasDeliveries } from "../../../streaming/mod.ts";
 import { PAUSED_DELIVERY_RETRY, type Recorder, type Timers } from "../../replica/mod.ts";
 import type { CommitDependencies } from "../../publish/mod.ts";
@@ -15,7 +22,6 @@ import { isPaced, Pacer } from "./pacer.ts";
 import type { Receivers } from "./receivers.ts";
 import { SentTimestamps } from "./sent_timestamps.ts";
 import type { AckProposer } from "./ack_proposer.ts";
-import type { MemoryAdmission } from "../../memory/mod.ts";
 
 export interface ServiceDependencies extends PassDependencies, CommitDependencies {
   readonly recorder: Recorder;
@@ -25,7 +31,8 @@ export interface ServiceDependencies extends PassDependencies, CommitDependencie
   readonly bus: MessageBus;
   readonly clock: ClusterClock;
   readonly log: Log;
-  readonly memory?: Pick<MemoryAdmission, "budget"> | undefined;
+  /** The bytes after which a pass yields to other work. */
+  readonly maxBytes: number;
   /** The JetStream domain; empty if there is none. */
   readonly domain: string;
   /** Shared by all consumers: only one message is sent at a time. */
@@ -59,7 +66,7 @@ export class ConsumerService {
   readonly #envelope: Envelope;
   readonly #pacer: Pacer;
   readonly #keyCommits: KeyCommits;
-  /** A pass waits for the store or for a slow receiver. Invariant: at most one pass runs at a time. */
+  /** A pass waits for room, the store or a slow receiver. Invariant: at most one pass runs at a time. */
   #isBusy = false;
   /** No pass runs before this time: the next message is paced, or could not be read. */
   #notBefore: Millis = -Infinity;
@@ -89,11 +96,24 @@ export class ConsumerService {
 
   /** Sends what the receivers can take now. */
   dispatch(): void {
-    const { machine, recorder, clock } = this.#deps;
+    const { bus, clock } = this.#deps;
+    if (this.#isClosed) return;
+    // Heartbeats and expiries go on while a pass waits.
+    if (this.#isBusy) return this.#arm(clock.now());
+    this.#isBusy = true;
+    // A pass without messages only sends statuses, which need no room.
+    const hasMessages = this.#demand(clock.now()) > 0 && hasDeliveries(this.consumer);
+    const pass = hasMessages ? readPaced(bus, this.receivers, this.#pass) : this.#pass(Infinity);
+    if (isLater(pass)) this.#arm(clock.now());
+  }
+
+  /** The messages are chosen only now, because anything may have changed during a wait for room. */
+  readonly #pass = (maxBytes: number): Awaitable<void> => {
+    const { machine, recorder, outbound, clock } = this.#deps;
     const log = recorder.channels.get(this.consumer.sub.channel.name)?.messages;
-    if (this.#isBusy || this.#isClosed || log === undefined) return;
-    const crowded = this.#deps.memory?.budget.waitForOutput(0);
-    if (crowded !== undefined) return this.#continueAfter(crowded);
+    this.#isBusy = false;
+    if (this.#isClosed || log === undefined) return;
+    if (!outbound.holdsLease) return this.#deps.schedule(this);
     if (!recorder.policy.mayDeliver(this.consumer.sub.channel.name)) {
       this.#notBefore = Math.max(this.#notBefore, clock.now() + PAUSED_DELIVERY_RETRY);
     }
@@ -103,14 +123,20 @@ export class ConsumerService {
       this.#deps.message.set(this.#envelope, sequence, stored, start, end, prior, log);
       return this.#offer(end - start, pass.now);
     };
-    const pass: DispatchPass = new DispatchPass(this.#deps, this.consumer, sequences, offer);
+    const pass: DispatchPass = new DispatchPass(
+      this.#deps,
+      this.consumer,
+      sequences,
+      offer,
+      Math.min(maxBytes, this.#deps.maxBytes),
+    );
     const end = pass.run();
     const isCutShort = sequences.length === limit && limit > 0;
     if (!isLater(end)) return this.#endPass(end, pass.bytes, isCutShort);
     this.#isBusy = true;
     // Requests that arrived during the read have not been served yet.
-    void end.then((result) => this.#endPass(result, pass.bytes, sequences.length > 0));
-  }
+    return end.then((result) => this.#endPass(result, pass.bytes, sequences.length > 0));
+  };
 
   #demand(now: Millis): number {
     return now < this.#notBefore || this.#pauseLeft() > 0 ? 0 : this.receivers.demand;

@@ -24,8 +24,6 @@ export interface PassDependencies {
   readonly reader: MessageReader;
   readonly outbound: Outbound;
   readonly clock: Pick<Clock, "now">;
-  /** The bytes after which a pass yields to other work. */
-  readonly maxBytes: number;
 }
 
 /** Sends `stored[start, end)` to a receiver and tells the machine. Returns `false` if no receiver takes it. */
@@ -40,6 +38,8 @@ export class DispatchPass {
   readonly #chosenFor: Pick<Consumer, "dispatch" | "config"> & Pick<Outbound, "leaderEpoch">;
   readonly #sequences: readonly Sequence[];
   readonly #offer: Offer;
+  /** The bytes after which the pass yields to other work. */
+  readonly #maxBytes: number;
   /** The position in `#sequences` of the message that is offered next. */
   #next = 0;
   #end: PassEnd | undefined;
@@ -53,21 +53,28 @@ export class DispatchPass {
   now: Millis = 0;
 
   /** `sequences`: what {@link Machine.nextDeliveries} has just returned. */
-  constructor(deps: PassDependencies, consumer: Consumer, sequences: readonly Sequence[], offer: Offer) {
+  constructor(
+    deps: PassDependencies,
+    consumer: Consumer,
+    sequences: readonly Sequence[],
+    offer: Offer,
+    maxBytes: number,
+  ) {
     this.#deps = deps;
     this.#consumer = consumer;
     this.#chosenFor = { dispatch: consumer.dispatch, config: consumer.config, leaderEpoch: deps.outbound.leaderEpoch };
     this.#sequences = sequences;
     this.#offer = offer;
+    this.#maxBytes = maxBytes;
   }
 
   /** Synchronous unless the store is not. */
   run(): Awaitable<PassEnd> {
-    const { clock, maxBytes } = this.#deps;
+    const { clock } = this.#deps;
     this.now = clock.now();
     this.#until = this.now + TIME_MAX;
     for (let reads = 1; this.#end === undefined && this.#next < this.#sequences.length; reads++) {
-      if (this.bytes >= maxBytes || (reads % READS_PER_CHECK === 0 && this.#isOutOfTime())) {
+      if (this.bytes >= this.#maxBytes || (reads % READS_PER_CHECK === 0 && this.#isOutOfTime())) {
         return { kind: "interrupted" };
       }
       const read = this.#readRun();
@@ -81,7 +88,7 @@ export class DispatchPass {
 
   /** Reads adjacent sequences with one call. */
   #readRun(): Awaitable<void> {
-    const { reader, maxBytes } = this.#deps;
+    const { reader } = this.#deps;
     const sequences = this.#sequences;
     let last = this.#next;
     while (sequences[last + 1] === sequences[last]! + 1) last++;
@@ -91,7 +98,7 @@ export class DispatchPass {
     try {
       const { name } = this.#consumer.sub.channel;
       this.#isReading = true;
-      const next = reader.read(name, sequences[this.#next]!, sequences[last]!, maxBytes - this.bytes, visit);
+      const next = reader.read(name, sequences[this.#next]!, sequences[last]!, this.#maxBytes - this.bytes, visit);
       if (isLater(next)) return next.then((at) => void this.#skipTo(at, runEnd), (error) => this.#fail(error));
       this.#skipTo(next, runEnd);
     } catch (error) {

@@ -65,6 +65,14 @@ export class PullReceivers implements Receivers {
     return wanted === 0 && all.some((request) => this.#priorityGroup.hasFormerPin(request)) ? 1 : wanted;
   }
 
+  get nextSubject(): Uint8Array | undefined {
+    return this.#requests.next?.inbox;
+  }
+
+  subjects(): Uint8Array[] {
+    return this.#requests.all.map(({ inbox }) => inbox);
+  }
+
   send(message: OutgoingMessage, now: Millis): boolean {
     const { size } = message;
     if (this.#mayHaveFormerPins) this.#finishFormerPins();

@@ -60,6 +60,10 @@ export class PushReceivers implements Receivers {
     return this.#subjectBytes;
   }
 
+  get nextSubject(): Uint8Array {
+    return this.lastSubject;
+  }
+
   /** Whether flow-control replies are the consumer's acks, as they are for a mirror or source of a work queue. */
   get acksByFlowControl(): boolean {
     return this.#consumer.config.ack_policy === "flow_control";

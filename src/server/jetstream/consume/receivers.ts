@@ -1,8 +1,9 @@
 /** The clients that take a consumer's messages: waiting pull requests, or the subscribers of a deliver subject. */
+import type { Audience } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { OutgoingMessage } from "./outgoing_message.ts";
 
-export interface Receivers {
+export interface Receivers extends Audience {
   /** An upper bound of the messages that they take now. It bounds the next read; {@link send} decides. */
   readonly demand: number;
   /** The subject that the last message was sent to. */

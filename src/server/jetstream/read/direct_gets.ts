@@ -18,6 +18,7 @@ import {
   selectsNothing,
   sequenceAt,
 } from "./wanted_message.ts";
+import { readPaced } from "../../../ports/message_bus.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The subjects that one `multi_last` request may match. */
@@ -28,7 +29,7 @@ const MULTI_LAST_TOKENS_MAX = 160_000;
 const BATCH_MAX = 100_000;
 /** Half of the default `max_pending`, so that a batch alone does not make its client a slow consumer. */
 const BATCH_BYTES_MAX = 32 * 1024 * 1024;
-/** Other work runs during a longer batch, but not during a `multi_last` reply. */
+/** Other work runs during a longer batch, but during a `multi_last` reply only while that waits for memory. */
 const SLICE = MULTI_LAST_MAX;
 
 /** A KV get has no payload: its subject names the key. */
@@ -135,23 +136,30 @@ async function sendBatch(
   let bytesLeft = Math.min(maxBytes || Infinity, BATCH_BYTES_MAX);
   let previous: Sequence = 0;
   let pending = sequences.length + more;
-  for (const [i, sequence] of sequences.entries()) {
-    if (sequences.length > SLICE && (i % SLICE === 0 || pauses.isDue)) {
+  let next = 0;
+  const isLong = sequences.length > SLICE;
+  // The stream may be deleted meanwhile, and another one may have its name.
+  const hasMore = () =>
+    next < sequences.length && bytesLeft > 0 && deps.machine.state.channels.get(channel.name) === channel;
+  const sendPortion = async (portion: number): Promise<void> => {
+    for (const sequence of sequences.slice(next, next + SLICE)) {
+      if (!hasMore()) return;
+      next++;
+      const position = `Nats-Num-Pending: ${--pending}\r\nNats-Last-Sequence: ${previous}\r\n`;
+      const lines = omitsHeaders && upTo === undefined ? undefined : position;
+      const send = replyingWithMessage(bus, reply, channel.stream.config.name, lines);
+      const size = await useStored(deps, channel, sequence, sequence, send) ??
+        await sendReplacement(deps, channel, subjects?.get(sequence), send);
+      if (size !== undefined) [previous, bytesLeft, portion] = [sequence, bytesLeft - size, portion - size];
+      if (portion <= 0 || (isLong && pauses.isDue)) return;
+    }
+  };
+  while (hasMore()) {
+    if (isLong) {
       await bus.caughtUp?.(reply);
       await pauses.pause();
     }
-    // The stream was deleted meanwhile, and another one may have its name.
-    if (deps.machine.state.channels.get(channel.name) !== channel) break;
-    const subject = subjects?.get(sequence);
-    const position = `Nats-Num-Pending: ${--pending}\r\nNats-Last-Sequence: ${previous}\r\n`;
-    const lines = omitsHeaders && upTo === undefined ? undefined : position;
-    const send = replyingWithMessage(bus, reply, channel.stream.config.name, lines);
-    const size = await useStored(deps, channel, sequence, sequence, send) ??
-      await sendReplacement(deps, channel, subject, send);
-    if (size === undefined) continue;
-    previous = sequence;
-    bytesLeft -= size;
-    if (bytesLeft <= 0) break;
+    await readPaced(bus, { nextSubject: reply }, sendPortion);
   }
   if (previous === 0) return sendStatus(bus, reply, upTo === undefined ? "404 Message Not Found" : "404 No Results");
   const end = { "Nats-Num-Pending": pending, "Nats-Last-Sequence": previous };
