@@ -16,7 +16,7 @@ const CHECK_DIVISOR = 16;
 /** The shares of the limit at which the first two steps begin, and the most that one client counts for the second. */
 const SHARING = 1 / 8, PAUSING = 1 / 2, ONE_CLIENT = 1 / 16;
 /** The share of the budget's pool that `max_pending` can claim. The rest is for input, read caches and garbage. */
-const POOL_SHARE = 3 / 4;
+const POOL_SHARE = 1 / 2;
 const POLL_INTERVAL: Millis = 10;
 
 type Host = Pick<
