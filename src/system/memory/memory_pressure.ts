@@ -52,7 +52,8 @@ export function reclaimMemory(ifGrown = false): void {
   void returnMemory("regular");
 }
 
-function isSmall(limit: number): boolean {
+/** Whether a process with this memory limit must save memory at the cost of speed. */
+export function isSmall(limit: number): boolean {
   return Deno.build.os === "linux" && limit > 0 && limit < ENOUGH;
 }
 

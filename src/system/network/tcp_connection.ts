@@ -1,6 +1,14 @@
 /** A connection on a socket of the runtime's own. */
 import { type Address, type Connection, NetworkFailed, type TlsInfo } from "../../ports/network.ts";
+import { memoryLimit } from "../memory/memory_limit.ts";
+import { isSmall } from "../memory/memory_pressure.ts";
+import { isCurrentRuntime } from "../runtime_version.ts";
+import { CopiedWrites } from "./copied_writes.ts";
 import { networkFailure } from "./network_failures.ts";
+
+/** A closed connection may keep a buffer of this size. */
+const KEPT_MAX = 64 * 1024;
+const CLOSED = "cannot write: the connection is closed";
 
 export class TcpConnection implements Connection {
   readonly local: Address;
@@ -10,6 +18,7 @@ export class TcpConnection implements Connection {
   readonly native: Deno.TcpConn | Deno.TlsConn;
   readonly #connection: Deno.TcpConn | Deno.TlsConn;
   #closed = false;
+  #copied: CopiedWrites | undefined;
 
   constructor(connection: Deno.TcpConn | Deno.TlsConn, tls?: TlsInfo) {
     this.#connection = this.native = connection;
@@ -33,12 +42,17 @@ export class TcpConnection implements Connection {
     }
   }
 
-  async write(bytes: Uint8Array): Promise<void> {
+  write(bytes: Uint8Array): Promise<void> {
+    if (isCurrentRuntime || bytes.buffer.byteLength <= KEPT_MAX || !isSmall(memoryLimit())) return this.#write(bytes);
+    return (this.#copied ??= new CopiedWrites(this.#write.bind(this))).write(bytes);
+  }
+
+  async #write(bytes: Uint8Array): Promise<void> {
     try {
       let sent = await this.#connection.write(bytes);
       while (sent < bytes.length) sent += await this.#connection.write(bytes.subarray(sent));
     } catch (cause) {
-      if (this.#closed) throw new NetworkFailed("ECLOSED", "cannot write: the connection is closed", { cause });
+      if (this.#closed) throw new NetworkFailed("ECLOSED", CLOSED, { cause });
       throw networkFailure("cannot write", cause);
     }
   }
@@ -46,6 +60,7 @@ export class TcpConnection implements Connection {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#copied?.abort(() => new NetworkFailed("ECLOSED", CLOSED));
     try {
       this.#connection.close();
     } catch {
