@@ -91,8 +91,10 @@ export function notConnected(error: StartFailed, options: Options, system: Syste
   const remedy = (isRefused ? certificateRemedy(options, system) : undefined) ?? REMEDIES.get(codeOf(error));
   if (remedy !== undefined) return new CommandFailed(`${error.message}: ${remedy}`, false, NO_REPLY);
   const place = placeBeside(options, system);
-  const advice = /maximum .*connections exceeded/.test(error.message)
-    ? "raise max_connections and reload, or close clients. The status page shows whether memory is the cause"
+  const advice = /insufficient memory/.test(error.message)
+    ? "a few connections are reserved for the server's own machine, at a loopback address"
+    : /maximum .*connections exceeded/.test(error.message)
+    ? "raise max_connections and reload, or close clients"
     : "say where with -nats_server";
   return new CommandFailed(`${error.message} at ${place}; ${advice}`, false, NO_REPLY);
 }

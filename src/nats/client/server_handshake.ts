@@ -113,7 +113,7 @@ export class ServerHandshake {
     if (info.tls_required !== true && info.tls_available !== true) {
       throw new NatsFailed("SECURE_NOT_AVAILABLE", "nats: secure connection not available");
     }
-    if (length !== received.length) throw protocolError(received.subarray(length));
+    if (length !== received.length) throw failureAfterInfo(received.subarray(length));
     return { connection: await this.#secured(connection), received };
   }
 
@@ -188,6 +188,12 @@ async function readInfoLine(
     if (info === undefined) throw protocolError(received);
     return { info, received, length: parser.end };
   }
+}
+
+/** A server that refuses a client before TLS says why in plain text. */
+function failureAfterInfo(bytes: Uint8Array): NatsFailed {
+  const [, reason] = /^-ERR '([ -~]*)'\r\n/.exec(new TextDecoder("latin1").decode(bytes)) ?? [];
+  return reason === undefined ? protocolError(bytes) : new NatsFailed("OTHER", `nats: ${reason}`);
 }
 
 export function parseInfo(line: Uint8Array): ServerInfo | undefined {

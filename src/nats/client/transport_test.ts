@@ -105,6 +105,7 @@ for (
     ["is no NATS server", "HTTP/1.1 400 Bad Request\r\n\r\n", /^nats: the peer is no NATS server, it sent "HTTP/],
     ["sends an INFO that is no JSON", "INFO {nonsense\r\n", /is no NATS server/],
     ["sends a PING first", "PING\r\n", /is no NATS server/],
+    ["refuses before TLS", `INFO {"tls_required":true}\r\n-ERR 'no memory'\r\n`, /^nats: no memory$/],
     ["says nothing", "", /closed the connection before it said anything/],
   ] as const
 ) {

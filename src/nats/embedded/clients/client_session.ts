@@ -38,9 +38,14 @@ const NO_JETSTREAM = utf8(JSON.stringify({
   error: { code: 503, err_code: 10039, description: "JetStream not enabled for account" },
 }));
 
+/** What a reserved connection may subscribe to beyond the budget: enough for the inboxes of a command. */
+const RESERVED_SUBSCRIPTIONS = 16, RESERVED_SUBJECT_LENGTH = 128;
+
 const nothing = new Uint8Array(0);
 
 export class ClientSession extends Client {
+  /** Whether the connection was admitted beyond the memory budget, as an operator's way in. */
+  isReserved = false;
   readonly #message = new Message();
   /** The last read with a message that nobody claimed. */
   #unclaimedRead = -1;
@@ -161,7 +166,9 @@ export class ClientSession extends Client {
     // A second SUB with a live sid changes nothing.
     if (!this.subscriptions.has(sidKey(sid))) {
       if (!validSubject(subject)) return this.sendError("Invalid Subject");
-      if (!this.account.tree.hasSpaceFor(subject, this.server.accountMemory)) {
+      const isReserved = this.isReserved && this.subscriptions.size < RESERVED_SUBSCRIPTIONS &&
+        subject.length <= RESERVED_SUBJECT_LENGTH;
+      if (!isReserved && !this.account.tree.hasSpaceFor(subject, this.server.accountMemory)) {
         this.server.violations.error(() => `${this} - ${NO_MEMORY_TO_SUBSCRIBE}`);
         return this.sendError("maximum subscriptions exceeded");
       }

@@ -20,6 +20,10 @@ import { newNonce } from "../identity.ts";
 import { clientLimitOf, type EmbeddedNatsOptions } from "../embedded_nats_options.ts";
 import { acceptConnections } from "./accepted_connections.ts";
 import { memoryOfConnection, NO_MEMORY_TO_CONNECT } from "../sessions/mod.ts";
+import { BeyondBudget, type Place } from "./beyond_budget.ts";
+
+/** It begins as the error of `max_connections` does, which clients know. */
+const NO_MEMORY_REFUSAL = `maximum connections exceeded: ${NO_MEMORY_TO_CONNECT}`;
 
 export interface AcceptingServer extends ClientHost {
   readonly options: EmbeddedNatsOptions;
@@ -46,6 +50,7 @@ export class ClientAcceptor {
   readonly #handshake: Handshake | undefined;
   /** Connections whose handshake is in progress. */
   readonly #arriving = new Set<Connection>();
+  readonly #beyondBudget = new BeyondBudget();
   /** Resolves when the accept loop ends. Only then is the port free. */
   readonly #accepting: Promise<void>;
   #closed = false;
@@ -113,19 +118,22 @@ export class ClientAcceptor {
     const nonce = this.#server.clientPorts.challenges ? newNonce(this.#server.random) : "";
     this.#server.totals.connections++;
     const tls = connection.isWebSocket === true ? undefined : this.#server.options.tls;
+    const refuse = (text: string) => this.#refuse(new ClientSession(id, connection, this.#server, nonce), text);
     if (this.#server.sessions.size + this.#arriving.size >= clientLimitOf(this.#server.options)) {
-      const session = new ClientSession(id, connection, this.#server, nonce);
-      this.#refuse(session, "maximum connections exceeded");
-    } else if (!this.#hasMemoryFor(connection, tls !== undefined)) {
-      const session = new ClientSession(id, connection, this.#server, nonce);
-      this.#refuse(session, "maximum connections exceeded", NO_MEMORY_TO_CONNECT);
-    } else if (tls === undefined) {
-      this.#begin(new ClientSession(id, connection, this.#server, nonce), false);
+      return refuse("maximum connections exceeded");
+    }
+    let place: Place | undefined;
+    if (!this.#hasMemoryFor(connection, tls !== undefined)) {
+      place = this.#beyondBudget.take(connection.remote, tls !== undefined);
+      if (place === undefined) return refuse(NO_MEMORY_REFUSAL);
+    }
+    if (tls === undefined) {
+      this.#begin(new ClientSession(id, connection, this.#server, nonce), false, place);
     } else if (!this.#rate.admits(tls.connectionRateLimit ?? 0)) {
-      const session = new ClientSession(id, connection, this.#server, nonce);
-      this.#refuse(session, "Connection throttling is active. Please try again later.");
+      this.#release(place);
+      refuse("Connection throttling is active. Please try again later.");
     } else {
-      void this.#secure(id, connection, nonce);
+      void this.#secure(id, connection, nonce, place);
     }
   }
 
@@ -135,18 +143,19 @@ export class ClientAcceptor {
     return this.#server.memory.admitsClient(bytes * (1 + (startsTls ? this.#arriving.size : 0)));
   }
 
-  /** Sends the reason in plain text, unless TLS has to come first. */
-  #refuse(session: ClientSession, text: string, logged = text): void {
-    if (session.connection.isWebSocket === true || this.#server.options.tls?.handshakeFirst !== true) {
-      session.outbox.write(infoFrame(this.#server.clientPorts.infoFor(session)));
+  /** Sends the reason, unless a TLS handshake would have to come first. */
+  #refuse(session: ClientSession, text: string, informed = false): void {
+    const { isWebSocket, tls } = session.connection;
+    if (isWebSocket === true || tls !== undefined || this.#server.options.tls?.handshakeFirst !== true) {
+      if (!informed) session.outbox.write(infoFrame(this.#server.clientPorts.infoFor(session)));
       session.outbox.write(errorFrame(text));
     }
-    this.#refusals.error(() => `${session} - ${logged}`);
+    this.#refusals.error(() => `${session} - ${text}`);
     session.close("Maximum Connections Exceeded", true);
   }
 
   /** The connection becomes a session only after the TLS handshake. */
-  async #secure(id: number, connection: Connection, nonce: string): Promise<void> {
+  async #secure(id: number, connection: Connection, nonce: string, place: Place | undefined): Promise<void> {
     this.#arriving.add(connection);
     try {
       await this.handshakes.admit(connection);
@@ -158,20 +167,28 @@ export class ClientAcceptor {
         info: () => infoFrame(this.#server.clientPorts.infoFor({ id, connection, nonce })),
       });
       if (this.#closed) handshake.connection.close();
-      else this.#begin(new ClientSession(id, handshake.connection, this.#server, nonce), handshake.informed);
+      else this.#begin(new ClientSession(id, handshake.connection, this.#server, nonce), handshake.informed, place);
     } catch (error) {
       if (!(error instanceof NetworkFailed)) throw error;
       const session = new ClientSession(id, connection, this.#server, nonce);
       if (error instanceof GoneBeforeHandshake) this.#server.log.debug(`${session} - ${error.message}`);
       else this.#server.log.error(`${session} - ${error.message}`);
       session.close("TLS Handshake Failure");
+      this.#release(place);
     } finally {
       this.#arriving.delete(connection);
     }
   }
 
-  #begin(session: ClientSession, informed: boolean): void {
+  #begin(session: ClientSession, informed: boolean, place: Place | undefined): void {
+    if (place !== undefined) void session.ended.then(() => this.#release(place));
+    if (place === "explained") return this.#refuse(session, NO_MEMORY_REFUSAL, informed);
+    session.isReserved = place === "reserved";
     this.#server.sessions.set(session.id, session);
     void session.run(informed);
+  }
+
+  #release(place: Place | undefined): void {
+    if (place !== undefined) this.#beyondBudget.release(place);
   }
 }

@@ -5,7 +5,6 @@ const PLAIN_BYTES = 10_500;
 /** These come on top. Handshakes leave freed memory between the sessions, which counts too. */
 const TLS_BYTES = 38_000, WEB_SOCKET_BYTES = 14_000;
 
-/** For the log. The client gets the error of `max_connections`, which its library knows. */
 export const NO_MEMORY_TO_CONNECT =
   "insufficient memory for another connection: close connections, purge streams, or give the server more memory";
 
