@@ -63,3 +63,18 @@ Deno.test("the pausable bus keeps the optional methods of the underlying bus", (
   assert.deepEqual(missing, []);
   assert.equal(bus.isHeardAfar?.(bytes("anyone")), true);
 });
+
+Deno.test("a read that gets room during a stall waits for its end", async () => {
+  const clock = new VirtualClock();
+  const stall = new DiskStall(clock);
+  const paced = (_: unknown, read: (maxBytes: number) => unknown) => read(7);
+  const bus = new PausableBus(Object.assign(new MemoryNet(clock).connect("standing"), { paced }) as never, stall);
+  const reads: number[] = [];
+  stall.begin();
+  void bus.paced?.({ nextSubject: undefined }, (maxBytes) => reads.push(maxBytes));
+  await clock.advance(1_000);
+  assert.deepEqual(reads, []);
+  stall.end();
+  await clock.settle();
+  assert.deepEqual(reads, [7]);
+});

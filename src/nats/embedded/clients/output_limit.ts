@@ -3,18 +3,22 @@
  *
  * 1. Equal payloads are held once.
  * 2. Stored messages are not read, and publishers are held back, until the clients that keep reading have caught up.
- * 3. At the limit, clients that have stopped reading are closed.
- * 4. Output that cannot be held back, such as a route's, closes reading clients too, but not below `max_pending`.
+ * 3. Stored messages are not read until the output of all clients has shrunk. Those that have long stopped reading are closed.
+ * 4. Published messages cannot wait that long, so at the limit all clients that have stopped reading are closed.
+ * 5. Output that cannot be held back, such as a route's, closes reading clients too, but not below `max_pending`.
  *
- * Invariant: clients that have stopped reading delay nobody, and neither do fewer than eight that are below the limit.
+ * Invariant: fewer than eight clients, or any number that have stopped reading, delay no publisher.
  */
 import type { Millis } from "../../../protocol/units.ts";
+import { STALLED } from "../output/mod.ts";
 import type { Client, ClientHost } from "./client.ts";
 
 /** The sum is computed whenever new buffers have reached this fraction of the limit. */
 const CHECK_DIVISOR = 16;
-/** The shares of the limit at which the first two steps begin, and the most that one client counts for the second. */
-const SHARING = 1 / 8, PAUSING = 1 / 2, ONE_CLIENT = 1 / 16;
+/** The shares of the limit at which the first three steps begin, and the most that one client counts for the second. */
+const SHARING = 1 / 8, PAUSING = 1 / 2, FULL = 3 / 4, ONE_CLIENT = 1 / 16;
+/** A socket takes more only when a third of its buffer is free, so one write to a slow reader can take seconds. */
+const LONG_STALLED: Millis = 5_000;
 /** The share of the budget's pool that `max_pending` can claim. The rest is for input, read caches and garbage. */
 const POOL_SHARE = 1 / 2;
 const POLL_INTERVAL: Millis = 10;
@@ -39,7 +43,10 @@ export class OutputLimit {
   /** The new buffers at which the next check is due. */
   #checkedAt = 0;
   /** Set while producers wait. */
-  #pause: PromiseWithResolvers<void> | undefined;
+  #pause: Promise<void> | undefined;
+  #isFull = false;
+  /** Set while reads wait because the output is full. */
+  #whileFull: Promise<void> | undefined;
   /** The reads that were admitted in this turn. Their output does not exist yet. */
   #admitted = 0;
   #nextTurn: Promise<void> | undefined;
@@ -65,18 +72,26 @@ export class OutputLimit {
     this.#review();
     const publisher = this.#server.turn.source;
     // A connection to another server carries the messages of many.
-    if (this.#pause !== undefined && this.#isClient(publisher)) publisher.heldBack = this.#pause.promise;
+    if (this.#pause !== undefined && this.#isClient(publisher)) publisher.heldBack = this.#pause;
   }
 
-  /** Returns a promise while nothing should be added. It may close any client. */
+  /** Returns a promise while no stored message should be read. It may close any client. */
   crowded(): Promise<void> | undefined {
+    // During a pause the review is left to publishers, which it holds back.
     if (this.#pause === undefined && this.#isReviewDue) this.#review();
-    return this.#pause?.promise;
+    if (this.#pause !== undefined || !this.#isFull) return this.#pause;
+    return this.#whileFull ??= this.#poll(() => {
+      const most = Math.floor(FULL * this.limit);
+      this.#isFull = this.#closeSlowest(this.#lagging(), most, LONG_STALLED) > most;
+      if (!this.#isFull) this.#whileFull = undefined;
+      return !this.#isFull;
+    });
   }
 
   /** For a reader that paces itself: returns a promise if `bytes` must not be read now. The caller asks again after it. */
   wait(bytes: number): Promise<void> | undefined {
-    if (this.#pause !== undefined) return this.#pause.promise;
+    const crowded = this.crowded();
+    if (crowded !== undefined) return crowded;
     if (bytes === 0 || this.#checkedAt === Infinity) return undefined;
     if (this.#admitted > SHARING * this.limit) {
       return this.#nextTurn ??= new Promise((resolve) => {
@@ -106,59 +121,65 @@ export class OutputLimit {
     this.#checkedAt = limit / CHECK_DIVISOR;
     if (limit === Infinity) return;
     slabs.allocated = payloads.offered = 0;
-    const lagging = [...server.sessions.values()].filter(({ outbox }) => outbox.pending > 0);
+    const lagging = this.#lagging();
     const own = lagging.reduce((sum, { outbox }) => sum + outbox.memory, 0);
     const unshared = lagging.reduce((sum, { outbox }) => sum + Math.max(outbox.memory, outbox.pending), 0);
     payloads.isEnabled = unshared > SHARING * limit;
     // The sources of shared payloads are garbage, and so are the new buffers if little is pending.
     if (payloads.isEnabled || own * CHECK_DIVISOR <= 2 * limit) server.reclaimIfGrown();
-    if (own + payloads.bytes > limit) this.#closeSlowest(lagging, own, limit);
+    this.#closeSlowest(lagging, limit, STALLED);
+    this.#isFull = this.#closeSlowest(lagging, this.#limitWith(server.limits.maxPending), 0) > FULL * limit;
     if (this.#pause !== undefined || !this.#isCrowded) return;
-    this.#pause = Promise.withResolvers();
-    this.#poll();
+    this.#pause = this.#poll(() => {
+      if (!this.#isCrowded) this.#pause = undefined;
+      return this.#pause === undefined;
+    });
   }
 
   /** Whether the clients that keep reading have so much to read that nothing should be added. */
   get #isCrowded(): boolean {
     const { sessions, clock, slabs } = this.#server;
     const [limit, now] = [this.limit, clock.now()];
-    const held = (mostOfOne: number): number => {
-      let [own, withShared] = [0, 0];
-      for (const { outbox } of sessions.values()) {
-        if (outbox.pending === 0 || outbox.isStalled(now)) continue;
-        own += Math.min(outbox.memory, mostOfOne);
-        withShared += Math.min(Math.max(outbox.memory, outbox.pending), mostOfOne);
-      }
-      return Math.min(own + slabs.payloads.bytes, withShared);
-    };
-    const all = held(Infinity);
-    return all >= limit || (all >= PAUSING * limit && held(ONE_CLIENT * limit) >= PAUSING * limit);
+    let [own, withShared] = [0, 0];
+    for (const { outbox } of sessions.values()) {
+      if (outbox.pending === 0 || outbox.isStalled(now)) continue;
+      own += Math.min(outbox.memory, ONE_CLIENT * limit);
+      withShared += Math.min(Math.max(outbox.memory, outbox.pending), ONE_CLIENT * limit);
+    }
+    return Math.min(own + slabs.payloads.bytes, withShared) >= PAUSING * limit;
   }
 
-  #poll(): void {
+  /** Resolves once `isOver`, which is asked at intervals. */
+  #poll(isOver: () => boolean): Promise<void> {
     const { clock } = this.#server;
-    clock.wakeAt(clock.now() + POLL_INTERVAL, () => {
-      if (this.#isCrowded) return this.#poll();
-      this.#pause?.resolve();
-      this.#pause = undefined;
+    return new Promise((resolve) => {
+      const ask = () => clock.wakeAt(clock.now() + POLL_INTERVAL, () => isOver() ? resolve() : void ask());
+      ask();
     });
   }
 
-  /** `own` is the memory of their outboxes, without the shared payloads. */
-  #closeSlowest(lagging: Client[], own: number, limit: number): void {
+  #lagging(): Client[] {
+    return [...this.#server.sessions.values()].filter(({ outbox }) => outbox.pending > 0);
+  }
+
+  /** Closes clients whose write has taken `stalledFor`, until `most` bytes are left. Returns the bytes that are left. */
+  #closeSlowest(lagging: readonly Client[], most: number, stalledFor: Millis): number {
     const server = this.#server;
+    const { payloads } = server.slabs;
+    let own = lagging.reduce((sum, { outbox }) => sum + outbox.memory, 0);
+    if (own + payloads.bytes <= most) return own + payloads.bytes;
     const now = server.clock.now();
-    const forReaders = this.#limitWith(server.limits.maxPending);
-    const isStalled = ({ outbox }: Client): boolean => outbox.isStalled(now);
-    lagging.sort((a, b) => Number(isStalled(b)) - Number(isStalled(a)) || b.outbox.pending - a.outbox.pending);
-    for (const client of lagging) {
-      const most = isStalled(client) ? limit : forReaders;
-      if (own + server.slabs.payloads.bytes <= most) break;
-      server.violations.error(() => `more than ${most} bytes wait for clients: closing the slowest`);
+    const slowest = lagging.filter(({ closed, outbox }) => !closed && outbox.writeTime(now) >= stalledFor)
+      .sort((a, b) => b.outbox.pending - a.outbox.pending);
+    if (slowest.length === 0) return own + payloads.bytes;
+    server.violations.error(() => `more than ${most} bytes wait for clients: closing the slowest`);
+    for (const client of slowest) {
+      if (own + payloads.bytes <= most) break;
       own -= client.outbox.memory;
       server.slowConsumer(client);
       client.close("Slow Consumer (Pending Bytes)");
     }
-    if (lagging[0]?.closed) server.options.reclaimMemory?.();
+    server.options.reclaimMemory?.();
+    return own + payloads.bytes;
   }
 }

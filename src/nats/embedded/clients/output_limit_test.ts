@@ -8,7 +8,7 @@ import { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import { Outbox, Slabs } from "../output/mod.ts";
 import { OutputLimit } from "./output_limit.ts";
 
-const LIMIT = 8_000_000;
+const LIMIT = 8_000_000, MB = 1024 * 1024;
 
 class Reader {
   closed = false;
@@ -51,19 +51,20 @@ class Server {
   readonly clock = new VirtualClock();
   readonly slabs = new Slabs();
   readonly sessions = new Map<number, Reader>();
-  readonly memory = new MemoryBudget();
-  readonly outputMemory = LIMIT;
+  memory = new MemoryBudget();
+  outputMemory = LIMIT;
   readonly limits = { maxPending: LIMIT };
-  readonly turn: { source?: Reader } = {};
+  readonly turn: { source?: Reader | undefined } = {};
   readonly violations = { error() {} };
   readonly options = {};
   readonly output = new OutputLimit(this as never);
+  #nextId = 0;
   slowConsumer(): void {}
   reclaimIfGrown(): void {}
 
   async readers(count: number): Promise<Reader[]> {
     await this.clock.advance(1);
-    return Array.from({ length: count }, () => new Reader(this.sessions.size, this));
+    return Array.from({ length: count }, () => new Reader(this.#nextId++, this));
   }
 }
 
@@ -92,6 +93,8 @@ Deno.test("reads and publishers wait while many clients lag, until those have ca
   let served = 0;
   while (server.output.wait(0) === undefined) readers[served]!.send("", payloadOf(served++));
   assert.ok(served >= 12 && served <= 20, `${served} clients`);
+  // A publisher is held back once it has added to the output.
+  for (let i = 0; i < 3; i++) readers[served]?.send("", payloadOf(served++));
   let isResumed = false;
   void publisher.heldBack!.then(() => isResumed = true);
   await server.clock.advance(1_000);
@@ -101,16 +104,66 @@ Deno.test("reads and publishers wait while many clients lag, until those have ca
   assert.deepEqual([isResumed, server.output.wait(0), server.sessions.size], [true, undefined, 40]);
 });
 
-Deno.test("one lagging client delays nobody, and clients that have stopped reading are closed first", async () => {
+Deno.test("one lagging client delays no publisher, and clients that have stopped reading are closed first", async () => {
   const server = new Server();
   const [lagging, ...stalled] = await server.readers(21);
   for (const reader of stalled) reader.send("", payloadOf(reader.id));
   await server.clock.advance(2_100);
-  for (let i = 0; i < 20; i++) {
-    assert.equal(server.output.wait(0), undefined);
-    lagging!.send("", payloadOf(100 + i));
-  }
+  const publisher = server.turn.source = lagging;
+  for (let i = 0; i < 20; i++) lagging?.send("", payloadOf(100 + i));
+  assert.equal(publisher?.heldBack, undefined);
   assert.ok(!lagging!.closed && stalled.some(({ closed }) => closed));
+});
+
+/** The limits of a server with 64 MB. */
+function smallServer(): Server {
+  const server = Object.assign(new Server(), { memory: new MemoryBudget(64 * MB), outputMemory: 0 });
+  server.limits.maxPending = 40 * MB;
+  return server;
+}
+
+Deno.test("the limit of a small server follows the budget, and spares a reading client up to max_pending", async () => {
+  const server = smallServer();
+  const [reader] = await server.readers(1);
+  assert.ok(reader !== undefined);
+  assert.equal(server.output.limit, 8 * MB);
+  server.memory.hold("connections", 4 * MB);
+  assert.equal(server.output.limit, 6 * MB);
+  let sent = 0;
+  while (!reader.closed && sent < 100) reader.send("", payloadOf(sent++, MB));
+  assert.ok(sent >= 30 && sent <= 33, `${sent} MB`);
+});
+
+Deno.test("publishes close a stalled client of a small server at the limit", async () => {
+  const server = smallServer();
+  const [stalled] = await server.readers(1);
+  assert.ok(stalled !== undefined);
+  stalled.send("", payloadOf(0));
+  await server.clock.advance(2_000);
+  let sent = 0;
+  while (!stalled.closed && sent < 100) stalled.send("", payloadOf(sent++, MB));
+  assert.ok(sent >= 8 && sent <= 10, `${sent} MB`);
+});
+
+Deno.test("reads wait for full output, and close only as many long stalled clients as they must", async () => {
+  const server = smallServer();
+  const readers = await server.readers(7);
+  for (const reader of readers) {
+    assert.equal(server.output.crowded(), undefined);
+    reader.send("", payloadOf(reader.id, 1_000_000));
+  }
+  let isResumed = false;
+  void server.output.crowded()?.then(() => isResumed = true);
+  await server.clock.advance(4_900);
+  assert.deepEqual([isResumed, server.sessions.size], [false, 7]);
+  assert.notEqual(server.output.wait(0), undefined);
+  await server.clock.advance(200);
+  assert.deepEqual([isResumed, server.sessions.size, server.output.crowded()], [true, 6, undefined]);
+  for (const reader of await server.readers(1)) reader.send("", payloadOf(9, 1_000_000));
+  isResumed = false;
+  void server.output.crowded()?.then(() => isResumed = true);
+  await server.clock.advance(20);
+  assert.ok(isResumed && readers.filter(({ closed }) => closed).length === 2);
 });
 
 Deno.test("reads that have no output yet are admitted a share at a time", async () => {

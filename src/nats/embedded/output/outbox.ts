@@ -18,7 +18,7 @@ const REFERENCE_BYTES = 256;
 /** So few bytes before a shared payload are copied, so that they do not keep a buffer. */
 const HEAD_MAX = 1024;
 /** A peer whose write has taken this long has stopped reading. */
-const STALLED: Millis = 2_000;
+export const STALLED: Millis = 2_000;
 
 interface Full {
   readonly slab: Uint8Array;
@@ -78,9 +78,14 @@ export class Outbox {
     return this.queued - this.#sharedBytes + this.buffer.length;
   }
 
+  /** How long the write in flight has taken; 0 if there is none. */
+  writeTime(now: Millis): Millis {
+    return this.writingSince === 0 ? 0 : now - this.writingSince;
+  }
+
   /** Whether the peer has stopped reading. */
   isStalled(now: Millis): boolean {
-    return this.writingSince !== 0 && now - this.writingSince >= STALLED;
+    return this.writeTime(now) >= STALLED;
   }
 
   /** Whether a payload of this size should go through {@link share}. */

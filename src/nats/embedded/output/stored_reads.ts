@@ -20,7 +20,7 @@ const RECHECK_INTERVAL: Millis = 100;
 export interface OutputRoom {
   /** The bytes that may wait for all clients together. */
   readonly limit: number;
-  /** Returns a promise while nothing should be added. */
+  /** Returns a promise while no stored message should be read. */
   crowded(): Promise<void> | undefined;
 }
 
@@ -109,26 +109,30 @@ export class StoredReads {
     if (this.#isServing || this.#queue.size === 0) return;
     this.#isServing = true;
     // The caller of a read that waits must have its promise before the read starts.
-    queueMicrotask(this.#serve);
+    queueMicrotask(() => this.#serve(false));
   }
 
-  readonly #serve = (): void => {
+  /** After a wait for room, others who have waited go first. One read then starts in any case, so neither side starves. */
+  readonly #resume = (): void => this.#clock.soon(() => this.#serve(true));
+
+  #serve(isOwed: boolean): void {
     const until = this.#clock.now() + SLICE_TIME;
     for (const read of this.#queue) {
-      const crowded = this.#room.crowded();
-      if (crowded !== undefined) return void crowded.then(this.#serve);
+      const crowded = isOwed ? undefined : this.#room.crowded();
+      if (crowded !== undefined) return void crowded.then(this.#resume);
       if (this.#isBusy) break;
-      if (this.#clock.now() > until) return this.#clock.soon(this.#serve);
+      if (this.#clock.now() > until) return this.#clock.soon(() => this.#serve(isOwed));
       this.#queue.delete(read);
       const laggard = this.#laggardOf(read.recipients);
       if (laggard !== undefined) this.#waitFor(laggard, read);
       else {
         this.#waiting--;
+        isOwed = false;
         read.start();
       }
     }
     this.#isServing = false;
-  };
+  }
 
   #waitFor(outbox: Outbox, read: Waiting): void {
     const known = this.#behind.get(outbox);
