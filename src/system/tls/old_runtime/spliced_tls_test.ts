@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
+import { eventually, TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import tls from "node:tls";
 import { authority, serverIdentity } from "../../../../tests/support/certificates.ts";
 import { timersLeftBy } from "../../../../tests/support/timers_left.ts";
 import { scriptedConnection } from "../../../../tests/support/virtual/scripted_connection.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { isCurrentRuntime } from "../../runtime_version.ts";
+import { LARGE_PARTS_MAX, returnLargePart, takeLargePart } from "../large_parts.ts";
 import { openTlsPair } from "./tls_pair.ts";
 import { secureBySplicing } from "./spliced_tls.ts";
 import { secureNatively } from "./native_tls.ts";
@@ -278,4 +279,56 @@ Deno.test("spliced TLS: a pair that opens after the time limit is closed", async
   assert.ok(raw.isClosed);
   late.resolve();
   await closed.promise;
+});
+
+/** Takes all large parts that are free, and returns a function that gives them back. */
+function takeLargeParts(): (() => void) & { count: number } {
+  let count = 0;
+  while (count <= LARGE_PARTS_MAX && takeLargePart()) count++;
+  return Object.assign(() => Array.from({ length: count }, returnLargePart), { count });
+}
+
+function freeLargeParts(): number {
+  const giveBack = takeLargeParts();
+  giveBack();
+  return giveBack.count;
+}
+
+async function transfer(from: Connection, to: Connection, size: number): Promise<void> {
+  const writing = from.write(new Uint8Array(size));
+  const buffer = new Uint8Array(65_536);
+  for (let received = 0; received < size;) received += await to.read(buffer) || assert.fail("closed");
+  await writing;
+}
+
+function untilFree(count: number): Promise<true> {
+  return eventually(() => freeLargeParts() === count || undefined, `${count} free large parts`);
+}
+
+Deno.test("spliced TLS: without a free large part, a record at a time is passed on", async () => {
+  await untilFree(LARGE_PARTS_MAX);
+  const giveBack = takeLargeParts();
+  let largest = 0;
+  const watched = (accepted: Connection): Connection => {
+    const write = accepted.write.bind(accepted);
+    return Object.assign(accepted, {
+      write: (bytes: Uint8Array) => (largest = Math.max(largest, bytes.length), write(bytes)),
+    });
+  };
+  await secured(({ server, client }) => transfer(server, client, 2_000_000), watched).finally(giveBack);
+  assert.equal(largest, 16_384);
+});
+
+Deno.test("spliced TLS: a large part is returned after small writes, and at the end", async () => {
+  await untilFree(LARGE_PARTS_MAX);
+  await secured(async ({ server, client }) => {
+    for (let round = 0; round < 2; round++) {
+      await transfer(server, client, 2_000_000);
+      assert.equal(freeLargeParts(), LARGE_PARTS_MAX - 1);
+      if (round > 0) break;
+      for (let i = 0; i < 200; i++) await transfer(server, client, 1);
+      assert.equal(freeLargeParts(), LARGE_PARTS_MAX);
+    }
+  });
+  await untilFree(LARGE_PARTS_MAX);
 });
