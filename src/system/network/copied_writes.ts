@@ -4,8 +4,15 @@
  */
 const PART_BYTES = 16 * 1024;
 const SPARE_MAX = 32;
+/** Copies take more system calls, so a write of moderate size goes without them, unless its buffer is far larger. */
+const DIRECT_MAX = 256 * 1024, UNUSED_MAX = 64 * 1024;
 
 const spare: Uint8Array[] = [];
+
+/** Whether a write of these bytes that hangs would keep much memory. */
+export function keepsMuch({ length, buffer }: Uint8Array): boolean {
+  return length > DIRECT_MAX || buffer.byteLength - length > UNUSED_MAX;
+}
 
 export class CopiedWrites {
   readonly #write: (bytes: Uint8Array) => Promise<void>;

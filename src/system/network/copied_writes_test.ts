@@ -1,8 +1,20 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { CopiedWrites } from "./copied_writes.ts";
+import { CopiedWrites, keepsMuch } from "./copied_writes.ts";
 
 const payloadOf = (seed: number) => new Uint8Array(100_001).map((_, i) => (i + seed) % 251);
+
+Deno.test("a large write keeps much memory, and so does a small part of a large buffer", () => {
+  const [large, moderate] = [new Uint8Array(1_000_000), new Uint8Array(140_000)];
+  const writes = [
+    large,
+    large.subarray(0, 16_384),
+    moderate.subarray(0, 16_384),
+    moderate,
+    new Uint8Array(65_536).subarray(0, 1),
+  ];
+  assert.deepEqual(writes.map(keepsMuch), [true, true, true, false, false]);
+});
 
 Deno.test("writes that run at once each arrive whole, from small buffers", async () => {
   for (let round = 0; round < 2; round++) {

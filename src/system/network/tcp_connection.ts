@@ -3,11 +3,9 @@ import { type Address, type Connection, NetworkFailed, type TlsInfo } from "../.
 import { memoryLimit } from "../memory/memory_limit.ts";
 import { isSmall } from "../memory/memory_pressure.ts";
 import { isCurrentRuntime } from "../runtime_version.ts";
-import { CopiedWrites } from "./copied_writes.ts";
+import { CopiedWrites, keepsMuch } from "./copied_writes.ts";
 import { networkFailure } from "./network_failures.ts";
 
-/** A closed connection may keep a buffer of this size. */
-const KEPT_MAX = 64 * 1024;
 const CLOSED = "cannot write: the connection is closed";
 
 export class TcpConnection implements Connection {
@@ -43,7 +41,7 @@ export class TcpConnection implements Connection {
   }
 
   write(bytes: Uint8Array): Promise<void> {
-    if (isCurrentRuntime || bytes.buffer.byteLength <= KEPT_MAX || !isSmall(memoryLimit())) return this.#write(bytes);
+    if (isCurrentRuntime || !keepsMuch(bytes) || !isSmall(memoryLimit())) return this.#write(bytes);
     return (this.#copied ??= new CopiedWrites(this.#write.bind(this))).write(bytes);
   }
 
