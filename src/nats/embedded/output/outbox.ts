@@ -38,6 +38,8 @@ export class Outbox {
   length = 0;
   /** The bytes in full buffers and in the write in flight. */
   queued = 0;
+  /** The bytes that the connection has taken. */
+  written = 0;
   /** When the write in flight began, on the monotonic clock; 0 if there is none. */
   writingSince = 0;
   /** Set while the connection waits for its turn to be flushed. */
@@ -188,6 +190,7 @@ export class Outbox {
         }
         if (this.#closed) break;
         this.queued -= length;
+        this.written += length;
         if (shared === undefined) this.#slabs.give(slab);
         else this.#wroteShared(shared, length);
         if (this.#waiters.length > 0) this.#wakeAll();

@@ -2,7 +2,7 @@
  * Decides when stored messages are read for a receiver, and how many. A read waits until its receiver has taken the earlier
  * ones, and then, in the order of arrival, until the output of all clients has room.
  *
- * Invariant: a receiver that lags holds two portions and a message at most, and delays only the reads that are meant for it.
+ * Invariant: a receiver that lags gets one portion at a time, and delays only the reads that are meant for it.
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import { SLICE_TIME } from "../../../ports/time_slices.ts";
@@ -34,6 +34,15 @@ export interface Recipients {
 interface Waiting {
   readonly recipients: Recipients;
   readonly start: () => void;
+  /** Set once it need not wait for its receiver any longer. */
+  hasTurn?: boolean;
+}
+
+/** The reads that wait for one receiver. */
+interface Line {
+  readonly reads: Waiting[];
+  /** The value of {@link Outbox.written} at which the first one gets a turn. */
+  turnAt: number;
 }
 
 export class StoredReads {
@@ -42,8 +51,8 @@ export class StoredReads {
   readonly #limits: { readonly maxPayload: number };
   /** The reads that wait for room, oldest first. */
   readonly #queue = new Set<Waiting>();
-  /** The reads that wait for a receiver. An entry lasts until its outbox has drained. */
-  readonly #behind = new Map<Outbox, Waiting[]>();
+  /** An entry lasts until its outbox has drained. */
+  readonly #behind = new Map<Outbox, Line>();
   #waiting = 0;
   #inFlight = 0;
   /** Whether {@link #serve} is running, or will be called. */
@@ -123,7 +132,7 @@ export class StoredReads {
       if (this.#isBusy) break;
       if (this.#clock.now() > until) return this.#clock.soon(() => this.#serve(isOwed));
       this.#queue.delete(read);
-      const laggard = this.#laggardOf(read.recipients);
+      const laggard = read.hasTurn === true ? undefined : this.#laggardOf(read.recipients);
       if (laggard !== undefined) this.#waitFor(laggard, read);
       else {
         this.#waiting--;
@@ -135,15 +144,11 @@ export class StoredReads {
   }
 
   #waitFor(outbox: Outbox, read: Waiting): void {
+    this.#cancelRecheck ??= this.#clock.wakeAt(this.#clock.now() + RECHECK_INTERVAL, () => this.#recheck());
     const known = this.#behind.get(outbox);
-    const reads = known ?? [];
-    reads.push(read);
-    this.#cancelRecheck ??= this.#clock.wakeAt(this.#clock.now() + RECHECK_INTERVAL, () => {
-      this.#cancelRecheck = undefined;
-      for (const each of this.#behind.values()) this.#enqueue(each.splice(0));
-    });
-    if (known !== undefined) return;
-    this.#behind.set(outbox, reads);
+    if (known !== undefined) return void known.reads.push(read);
+    const reads = [read];
+    this.#behind.set(outbox, { reads, turnAt: outbox.written + outbox.pending });
     void outbox.drained(this.#portion + 1).then(() => {
       this.#behind.delete(outbox);
       this.#enqueue(reads);
@@ -151,5 +156,18 @@ export class StoredReads {
       this.#cancelRecheck?.();
       this.#cancelRecheck = undefined;
     });
+  }
+
+  /** Other traffic may keep an outbox from draining, so one read gets a turn whenever all earlier output has been taken. */
+  #recheck(): void {
+    this.#cancelRecheck = undefined;
+    for (const [outbox, line] of this.#behind) {
+      const [first] = line.reads;
+      if (first !== undefined && outbox.written >= line.turnAt) {
+        first.hasTurn = true;
+        line.turnAt = outbox.written + outbox.pending;
+      }
+      this.#enqueue(line.reads.splice(0));
+    }
   }
 }

@@ -65,6 +65,25 @@ Deno.test("a read waits for a stalled receiver only while no other one wants the
   assert.deepEqual(started, ["shared", "joined"]);
 });
 
+Deno.test("reads take turns with other traffic that keeps their receiver busy", async () => {
+  const { clock, started, run } = await setUp();
+  let take = () => {};
+  const connection: Pick<Connection, "write"> = { write: () => new Promise((resolve) => take = resolve) };
+  const busy = new Outbox(connection as Connection, new Slabs(), clock, { writeFailed() {} });
+  for (let i = 0; i < 2; i++) busy.write(new Uint8Array(2 * PORTION));
+  busy.flush();
+  for (const name of ["a", "b"]) void run(name, [busy]);
+  await clock.settle();
+  const counts: number[] = [];
+  for (let i = 0; i < 4; i++) {
+    busy.write(new Uint8Array(2 * PORTION));
+    take();
+    await clock.advance(300);
+    counts.push(started.length);
+  }
+  assert.deepEqual([counts, started], [[0, 1, 1, 2], ["a", "b"]]);
+});
+
 Deno.test("reads get room in the order of their arrival, and one each time that others take it first", async () => {
   const { clock, started, crowd, clear, run } = await setUp();
   crowd();
