@@ -16,6 +16,8 @@ type Ask = (nats: NatsWire, name: string) => Promise<unknown>;
 
 const KINDS: Record<string, Ask> = {
   "push consumers": (nats, name) => addConsumer(nats, "S", name, { deliver_subject: name }),
+  "push consumers of a queue group": (nats, name) =>
+    addConsumer(nats, "S", name, { deliver_subject: name, deliver_group: "workers" }),
   "pull consumers": async (nats, name) => {
     await addConsumer(nats, "S", name);
     await nats.publish(`$JS.API.CONSUMER.MSG.NEXT.S.${name}`, `${COUNT}`, { reply: name });
@@ -54,9 +56,9 @@ async function fill(node: SiteNode): Promise<NatsWire> {
 }
 
 /** Returns a subscriber of `name` whose socket takes nothing until `opened` resolves. */
-async function reader(node: SiteNode, name: string, opened: Promise<void>): Promise<NatsWire> {
+async function reader(node: SiteNode, name: string, opened: Promise<void>, group = ""): Promise<NatsWire> {
   const nats = await node.nats();
-  await nats.subscribe(name);
+  await nats.subscribe(`${name} ${group}`.trim());
   const { other: served } = nats.connection as Connection & { other: Connection };
   const write = served.write.bind(served);
   served.write = (bytes) => opened.then(() => write(bytes));
@@ -76,10 +78,11 @@ for (const [kind, ask] of Object.entries(KINDS)) {
   siteTest(`${kind} are read as their sockets drain, and those that wait delay no other`, SMALL, async (site) => {
     const node = site.leader ?? assert.fail("no leader");
     const control = await fill(node);
+    const group = kind.includes("queue group") ? "workers" : "";
     const opened = Promise.withResolvers<void>();
-    const waiting = await Promise.all([0, 1, 2, 3].map((i) => reader(node, `r${i}`, opened.promise)));
+    const waiting = await Promise.all([0, 1, 2, 3].map((i) => reader(node, `r${i}`, opened.promise, group)));
     for (const i of waiting.keys()) await ask(control, `r${i}`);
-    const healthy = await reader(node, "healthy", Promise.resolve());
+    const healthy = await reader(node, "healthy", Promise.resolve(), group);
     const begun = site.clock.now();
     await ask(control, "healthy");
     await receivesAll(healthy);

@@ -57,6 +57,15 @@ Deno.test("a full server serves a few local clients with a few subscriptions, an
     }, "the reserved place is free again");
   }));
 
+Deno.test("a local client that was admitted within the budget has no reserve of subscriptions", () => {
+  const memory = new MemoryBudget(64 * 1024 * 1024);
+  return withEmbedded({ memory }, async (server) => {
+    const client = await RawNatsClient.connect(server.address.port);
+    memory.hold("connections", memory.capacity);
+    assert.equal(await client.ask(`${quietConnect()}SUB a 1\r\n`), "-ERR 'maximum subscriptions exceeded'\r\n");
+  });
+});
+
 for (const handshakeFirst of [false, true]) {
   Deno.test(`a full server explains its refusal inside TLS (handshake first: ${handshakeFirst})`, () => {
     const tls = { ...serverIdentity, timeout: 30_000, handshakeFirst };
