@@ -17,6 +17,8 @@ const SHARED_PART = 16 * 1024;
 const REFERENCE_BYTES = 256;
 /** So few bytes before a shared payload are copied, so that they do not keep a buffer. */
 const HEAD_MAX = 1024;
+/** A peer whose write has taken this long has stopped reading. */
+export const STALLED: Millis = 2_000;
 
 interface Full {
   readonly slab: Uint8Array;
@@ -36,6 +38,8 @@ export class Outbox {
   length = 0;
   /** The bytes in full buffers and in the write in flight. */
   queued = 0;
+  /** The bytes that the connection has taken. */
+  written = 0;
   /** When the write in flight began, on the monotonic clock; 0 if there is none. */
   writingSince = 0;
   /** Set while the connection waits for its turn to be flushed. */
@@ -74,6 +78,16 @@ export class Outbox {
   /** The memory that only this outbox holds. */
   get memory(): number {
     return this.queued - this.#sharedBytes + this.buffer.length;
+  }
+
+  /** How long the write in flight has taken; 0 if there is none. */
+  writeTime(now: Millis): Millis {
+    return this.writingSince === 0 ? 0 : now - this.writingSince;
+  }
+
+  /** Whether the peer has stopped reading. */
+  isStalled(now: Millis): boolean {
+    return this.writeTime(now) >= STALLED;
   }
 
   /** Whether a payload of this size should go through {@link share}. */
@@ -176,6 +190,7 @@ export class Outbox {
         }
         if (this.#closed) break;
         this.queued -= length;
+        this.written += length;
         if (shared === undefined) this.#slabs.give(slab);
         else this.#wroteShared(shared, length);
         if (this.#waiters.length > 0) this.#wakeAll();
