@@ -64,6 +64,7 @@ export {
   type Stream,
   type StreamChannel,
   type StreamEffect,
+  streamsCapturing,
   streamsOf,
   type Subscription,
   timestampsOf,

@@ -199,6 +199,7 @@ function finish(context: Context, channel: StreamChannel, operation: FinishLoad,
   );
   if (!isRefusal(outcome)) logStream(context, stream, "has been loaded");
   if (operation.details !== "") followRetention(context, channel);
+  else if (!isRefusal(outcome)) streamsOf(state, stream.account).lacksSubjects = true;
   for (const record of context.leading ? records : []) {
     const consumer = channel.consumers.get(record.name);
     if (consumer !== undefined && record.cursor !== "last") restoreDispatch(context, consumer, record, now);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { CHANNEL, ofKind, StreamDriver } from "../../tests/support/machine/stream_driver.ts";
 import { loadingName, LoadRecordWriter } from "../protocol/operations/load_operations.ts";
+import { streamsCapturing } from "./core/mod.ts";
 import { standaloneRecords } from "./standalone_records.ts";
 import { messageIds, streamState } from "./stream_state.ts";
 
@@ -24,7 +25,7 @@ function busy(retention: string, settings = {}) {
 }
 
 /** Loads the stream of `from` into a machine that has none. */
-function loaded(from: StreamDriver) {
+function loaded(from: StreamDriver, finishing = {}) {
   const state = streamState(from.own, from.now, from.wall), { config } = from.own.stream;
   const driver = new StreamDriver({}, { clustered: false });
   driver.change({ kind: "delete channel", last: 0 });
@@ -51,7 +52,7 @@ function loaded(from: StreamDriver) {
   const [origins, consumers] = [state.origins, state.consumers].map((each) => JSON.stringify(each));
   const finish = { kind: "finish load", config: JSON.stringify(config), origins, consumers, details } as const;
   driver.now = from.now;
-  const effects = driver.effectsOf(() => assert.equal(driver.change(finish).kind, "done"));
+  const effects = driver.effectsOf(() => assert.equal(driver.change({ ...finish, ...finishing }).kind, "done"));
   assert.equal(driver.change(finish).kind, "refused");
   return { driver, state, effects };
 }
@@ -94,4 +95,11 @@ Deno.test("the ids of a range come in ascending order, in parts of about the giv
   assert.deepEqual([idsOf(1, 3, 999), idsOf(0, 9, 66), idsOf(0, 9, 67)], ["bc", "ab", "abc"]);
   stream.ids.add({ id: "a", sequence: 5, time: 0 });
   assert.deepEqual([idsOf(0, 9, 999), idsOf(0, 9, 66)], ["bcda", "b"]);
+});
+
+Deno.test("a loaded stream is found by its subject, also if release 1.4.0 has loaded it", () => {
+  for (const finishing of [{}, { details: "" }]) {
+    const { driver } = loaded(busy("limits"), finishing);
+    assert.deepEqual(streamsCapturing(driver.machine.state, "a.a").map(({ name }) => name), [CHANNEL]);
+  }
 });

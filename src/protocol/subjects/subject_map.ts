@@ -81,6 +81,16 @@ export class SubjectMap<T> {
     return find(this.#root, { tokens: pattern.split("."), expands: true, accept });
   }
 
+  /** Returns the values of all entries whose patterns match some subject that `pattern` matches too. */
+  valuesOverlapping(pattern: string): Set<T> {
+    const values = new Set<T>();
+    this.findOverlapping(pattern, ({ value }) => {
+      values.add(value);
+      return false;
+    });
+    return values;
+  }
+
   /** Whether `test` holds for an entry and one of `other` whose patterns match a common subject. `other` may be this map. */
   someOverlapping<Other>(other: SubjectMap<Other>, test: (own: T, theirs: Other) => boolean): Steps<boolean> {
     return someOverlap(this.#root, other.#root, (own, theirs) => test(own.entry!.value, theirs.entry!.value));

@@ -1,6 +1,7 @@
 /** The streams of each account. Names and subjects are unique only within an account. */
 import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
+import { overlap } from "../../protocol/subjects/subjects.ts";
 import type { AccountStreams, State, Stream, StreamChannel } from "./state.ts";
 
 /** Stands in for an account without streams. It is never changed. */
@@ -12,6 +13,13 @@ function newAccountStreams(): AccountStreams {
 
 export function streamsOf({ accounts }: State, account: string): AccountStreams {
   return accounts.get(account) ?? NO_STREAMS;
+}
+
+/** Returns the streams of the state's account that capture some subject which `pattern` matches. */
+export function streamsCapturing(state: State, pattern: string): StreamChannel[] {
+  const { streams, subjects, lacksSubjects } = streamsOf(state, state.account);
+  if (!lacksSubjects) return [...subjects.valuesOverlapping(pattern)].flatMap((name) => streams.get(name) ?? []);
+  return [...streams.values()].filter(({ stream }) => stream.config.subjects.some((own) => overlap(own, pattern)));
 }
 
 /**

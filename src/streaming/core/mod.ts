@@ -91,7 +91,14 @@ export {
   type Subscription,
   withStream,
 } from "./state.ts";
-export { accountState, registerStream, streamsOf, unregisterStream, unregisterSubjects } from "./accounts.ts";
+export {
+  accountState,
+  registerStream,
+  streamsCapturing,
+  streamsOf,
+  unregisterStream,
+  unregisterSubjects,
+} from "./accounts.ts";
 export { countUsage, reservedBytes, type StorageBytes } from "./stream_usage.ts";
 export {
   ackWait,

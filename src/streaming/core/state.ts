@@ -259,6 +259,8 @@ export function removesAcked(channel: Channel): channel is IndexedChannel {
 export interface AccountStreams {
   readonly streams: Map<string, StreamChannel>;
   readonly subjects: SubjectMap<string>;
+  /** Local: `subjects` may be incomplete, because release 1.4.0 has loaded one of the streams. */
+  lacksSubjects?: true;
   /** Local: their bytes, by `num_replicas`. */
   readonly usage: Map<number, StorageBytes>;
 }

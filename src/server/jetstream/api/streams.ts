@@ -17,10 +17,16 @@ import {
 import type { Operation, SetStream } from "../../../protocol/operations/operations.ts";
 import { isLoading } from "../../../protocol/operations/load_operations.ts";
 import { isRefusal } from "../../../protocol/operations/outcomes.ts";
-import { foldCase, overlap } from "../../../protocol/subjects/subjects.ts";
+import { foldCase } from "../../../protocol/subjects/subjects.ts";
 import { type Awaitable, isLater } from "../../../protocol/units.ts";
 import { UNLIMITED_ACCOUNT } from "../../../protocol/jetstream/account_limits.ts";
-import { type Machine, needsIndex, refusalToCapture, type StreamChannel } from "../../../streaming/mod.ts";
+import {
+  type Machine,
+  needsIndex,
+  refusalToCapture,
+  type StreamChannel,
+  streamsCapturing,
+} from "../../../streaming/mod.ts";
 import { admitChannelRemoval } from "../../../streaming/inspection.ts";
 import type { Outbound, Recorder } from "../../replica/mod.ts";
 import { commit, type CommitDependencies } from "../../publish/mod.ts";
@@ -206,8 +212,8 @@ async function infoOf(
 /** Returns the streams sorted by name. With `subject`, only those that capture it. */
 function streamsFor({ machine: { state } }: StreamDependencies, request: ApiRequest): StreamChannel[] {
   const subject = optionsOf(request).text("subject") ?? "";
-  const streams = [...state.streams.values()].filter(({ stream }) => !isLoading(stream)) as StreamChannel[];
-  return streams.filter(({ stream }) => subject === "" || stream.config.subjects.some((own) => overlap(own, subject)))
+  const streams = subject === "" ? [...state.streams.values()] : streamsCapturing(state, subject);
+  return streams.filter(({ stream }) => !isLoading(stream))
     .sort((a, b) => a.stream.config.name < b.stream.config.name ? -1 : 1);
 }
 
