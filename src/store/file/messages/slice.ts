@@ -149,8 +149,9 @@ export class Slice implements Extent {
     this.end += HEADER_SIZE + size;
   }
 
-  /** Marks the current contents as flushed. */
-  recovered(): void {
+  /** Marks the current contents as flushed. An index file of `indexSize` may end in preallocated zeros. */
+  recovered(indexSize: Offset = 0): void {
+    this.#allocated = indexSize;
     this.created = true;
     this.flushed = this.extent;
     this.liveCount = this.records;
@@ -263,7 +264,7 @@ export class Slice implements Extent {
 
   /**
    * Preallocates the index file with zeros from `at` to beyond `end`: fsync is cheaper if the file size does not
-   * change. Recovery truncates the zeros, also in the Go server.
+   * change. Recovery accepts the zeros, also in the Go server.
    */
   #allocate(at: Offset, end: Offset): void {
     if (end <= this.#allocated || this.#context.isLowOnSpace) return;

@@ -53,7 +53,7 @@ export function recoverSlice(
     }
     if (problem !== undefined || slice.records === 0) corrupt.push(...rebuild(slice, context));
     slice.physicalEnd = slice.data.file.size();
-    slice.recovered();
+    slice.recovered(index.size());
     slice.data.unsynced = slice.index.unsynced = context.unclean;
     return corrupt;
   } catch (error) {
@@ -90,6 +90,9 @@ function readIndex(
     if (good < whole) {
       const word = good * ENTRY_WORDS;
       const from = at + good * ENTRY_SIZE;
+      // Truncating a file costs more than all the rest of its recovery, and the next append would preallocate it again.
+      const isPreallocated = crashed && at + read === size && isZero(bytes.subarray(from - at, read));
+      if (isPreallocated && !context.isLowOnSpace) break;
       if (isZeroEntry(words, word)) index.truncate(from);
       else if (crashed && summary.records > 0 && !entryFollows(index, from, checksum!)) wasCut = cut(index, from);
       else return crcProblem(words[word + CRC]!, checksum!.ofEntry(words, word));
@@ -151,6 +154,11 @@ function entryFollows(index: OpenFile, at: Offset, checksum: Checksum): boolean 
     }
   }
   return false;
+}
+
+function isZero(bytes: Uint8Array): boolean {
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
+  return true;
 }
 
 /** The number of the first of `count` entries that is all zeros; `count` if there is none. */
@@ -264,12 +272,10 @@ function lastProblem(
   corrupt: CorruptMessage[],
 ): string | undefined {
   const file = slice.data.file;
-  if (summary.lastOffset >= file.size()) return "unable to read last record: EOF";
   const scanner = new RecordScanner(file, false, context.checksum, summary.lastOffset);
   const found = scanner.next();
   if (found === "end") return "unable to read last record: EOF";
-  const isThere = found !== "zeros" && slice.end <= file.size();
-  if (found !== "record" && isThere && context.options.crc) {
+  if (found !== "record" && found !== "zeros" && slice.end <= file.size() && context.options.crc) {
     corrupt.push(...checkLast(slice, summary, context));
     return undefined;
   }

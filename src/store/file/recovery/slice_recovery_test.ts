@@ -37,7 +37,8 @@ async function recovered(
   assert.deepEqual(open(), []);
   const kept = place.files.durableBytes(INDEX);
   const isExact = kept.length === entryAt(messages.last + 1) && kept.every((byte, at) => byte === index[at]);
-  return { messages, lines, isExact, lost: losses.map(({ messages }) => messages?.from) };
+  const indexSize = place.sizeOf("foo/msgs.1.idx");
+  return { messages, lines, isExact, indexSize, lost: losses.map(({ messages }) => messages?.from) };
 }
 
 Deno.test("after a crash, a partly written end of the index is completed from the messages", async () => {
@@ -170,4 +171,29 @@ Deno.test("after a crash, only the last 8 MiB of a slice are checked for message
     return recoverChannel("foo", "/data/foo", () => limitsWith({}).global, context).messages.last;
   };
   assert.deepEqual([lastWithout(3), lastWithout(4)], [5, 3]);
+});
+
+Deno.test("after a kill, the preallocated end of an index is used further, and is cut off by the next stop", async () => {
+  const before = new Place();
+  const { foo: first } = await before.withChannel();
+  putMany(first.messages, "foo", 1, 5);
+  await first.messages.flush();
+  const place = new Place(before.files.afterKill());
+  const size = place.sizeOf("foo/msgs.1.idx") ?? 0;
+  assert.ok(size > entryAt(7));
+  const { store, foo } = await place.again();
+  assert.equal(place.sizeOf("foo/msgs.1.idx"), size);
+  const calls = await place.callsOf(() => (putMany(foo.messages, "foo", 6, 6), foo.messages.flush()));
+  assert.deepEqual(calls.filter((call) => /^(write|truncate) .*idx$/.test(call)), ["write foo/msgs.1.idx"]);
+  await store.close();
+  assert.equal(place.sizeOf("foo/msgs.1.idx"), entryAt(7));
+});
+
+Deno.test("after a crash, zeros at the end of an index are cut off if anything follows them", async () => {
+  const { messages } = await recovered([[INDEX, entryAt(6), new Uint8Array(64)]], { unclean: true });
+  assert.equal(messages.last, 5);
+  for (const stray of [entryAt(7), entryAt(9) - 1]) {
+    const edits: Edit[] = [[INDEX, entryAt(6), new Uint8Array(96)], [INDEX, stray, [9]]];
+    assert.equal((await recovered(edits, { unclean: true })).indexSize, entryAt(6));
+  }
 });
