@@ -1,6 +1,7 @@
 /**
  * Rebuilds the index of a stream from a standalone server's store: see `checkpoints.ts` for why the result is exact.
  */
+import { Feature, supports } from "../../protocol/features.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
 import {
@@ -8,6 +9,8 @@ import {
   beginEviction,
   type Channel,
   checkpoint,
+  checkpointIfDue,
+  checkpointRemovals,
   type Context,
   countUsage,
   endEviction,
@@ -170,7 +173,7 @@ export class Replay {
     // The next recovery takes no position from a message before this checkpoint, so the positions must precede it.
     recordOrigins(context, channel, stream.origins.keys());
     if (this.#mustRestate) this.#restate();
-    else checkpoint(context, channel);
+    else this.#checkpoint();
     upgradeStream(context, channel);
     countUsage(context.state, stream);
     for (const original of this.#recorded.deadLetters) {
@@ -178,6 +181,14 @@ export class Replay {
       context.emit({ kind: "metadata", channel: channel.name, key: copyKey(original), text: undefined });
     }
     replayed(context, channel);
+  }
+
+  /** If the replay has only added a few messages, the next one can repeat that, and the start writes nothing. */
+  #checkpoint(): void {
+    // The stream's rules are about to be upgraded.
+    if (!supports(this.#stream, Feature.replicatedLimits)) return checkpoint(this.#context, this.#channel);
+    checkpointRemovals(this.#context, this.#channel);
+    checkpointIfDue(this.#context, this.#channel);
   }
 
   #restate(): void {

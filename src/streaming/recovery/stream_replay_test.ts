@@ -68,3 +68,21 @@ Deno.test("the records of a cluster's stream give a standalone server its remova
   assert.deepEqual([stream.index!.sequences(), [...stream.exhausted], stream.origins.get("o")], [[1, 3, 4], [1], 7]);
   assert.deepEqual([upTo, [...unacknowledged], [...exhausted]], [2, [1], [1]]);
 });
+
+Deno.test("a replay writes a checkpoint only if it has removed a message, or has taken many", () => {
+  for (
+    const [config, last, records] of [[{}, 3, 0], [{ max_msgs: 2 }, 3, 1], [{ max_msgs_per_subject: 1 }, 2, 1], [
+      {},
+      16_384,
+      1,
+    ]] as const
+  ) {
+    const { machine, replay } = replayOf(new StreamDriver(config, { clustered: false }).records, last);
+    replay.end();
+    assert.equal(
+      machine.takeEffects().filter(({ kind }) => kind === "metadata").length,
+      records,
+      JSON.stringify(config),
+    );
+  }
+});
