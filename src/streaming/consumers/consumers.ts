@@ -118,6 +118,7 @@ function reconfigure(context: Context, consumer: Consumer, config: ConsumerConfi
   const waitBefore = ackWait(sub);
   const changesFilters = filtersOf(config).join(" ") !== filtersOf(consumer.config).join(" ");
   const update = () => {
+    sub.channel.directConsumers += directCount(config) - directCount(consumer.config);
     consumer.config = config;
     if (changesFilters) dropSelection(consumer);
     storeConsumer(context, consumer);
@@ -245,8 +246,13 @@ export function attachConsumer(
   if (group.placeholder === sub) group.placeholder = undefined;
   configureSub(sub, config);
   if (!group.members.includes(sub)) group.members.push(sub);
+  channel.directConsumers += directCount(config) - directCount(channel.consumers.get(name)?.config);
   channel.consumers.set(name, consumer);
   return consumer;
+}
+
+function directCount(config: ConsumerConfig | undefined): number {
+  return Number(config?.direct === true);
 }
 
 export function configureSub(sub: Subscription, config: ConsumerConfig): void {
@@ -328,6 +334,7 @@ export function deleteConsumer(context: Context, operation: DeleteConsumer): Out
     forgetAcks(context, consumer);
     forgetCounts(context, consumer);
     channel.consumers.delete(consumer.name);
+    channel.directConsumers -= directCount(consumer.config);
     channel.groups.delete(group.name);
     channel.subscriptions.delete(sub.id);
     for (const key of [consumerKey(group), deliveredKey(group), ackStateKey(group)]) {

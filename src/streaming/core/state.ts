@@ -171,6 +171,8 @@ interface ChannelFields {
   readonly groups: Map<string, QueueGroup>;
   /** By name. */
   readonly consumers: Map<string, Consumer>;
+  /** Local: how many of them are `direct`, which a stream's info does not count. */
+  directConsumers: number;
   /** The highest id ever given. */
   lastSubscriptionId: number;
   /** Set until the restore that has created the channel ends. */

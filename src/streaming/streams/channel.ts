@@ -90,6 +90,7 @@ export function newChannel(state: State, name: string, incarnation: number): Cha
     groups: new Map(),
     stream: undefined,
     consumers: new Map(),
+    directConsumers: 0,
     lastSubscriptionId: 0,
     restoreMark: undefined,
     lastActivity: -Infinity,

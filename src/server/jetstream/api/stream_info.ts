@@ -5,7 +5,6 @@ import { shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Nanos } from "../../../protocol/units.ts";
 import type { Channel, StreamChannel } from "../../../streaming/mod.ts";
 import { contentsOf } from "../read/contents.ts";
-import { isListed } from "../mirror/mirror_consumers.ts";
 import { sharedGroups } from "./shared_groups.ts";
 import { apiTime, type MessageStores, readStored } from "../read/stored_copy.ts";
 
@@ -59,8 +58,7 @@ export async function streamInfo(
       ...(list === undefined || list.paging.total === 0 ? {} : { subjects: list.counts }),
       ...(gone === 0 ? {} : { num_deleted: gone }),
       ...(gone > 0 && details.deleted === true ? { deleted } : {}),
-      consumer_count: channel.consumers.values().reduce((sum, each) => sum + Number(isListed(each)), 0) +
-        sharedGroups(channel).size,
+      consumer_count: channel.consumers.size - channel.directConsumers + sharedGroups(channel).size,
     },
     // One replica is the default, and says nothing about the number that a health check expects.
     ...clusterInfo(cluster, stores, config.num_replicas > 1 ? config.num_replicas : 0),
