@@ -88,6 +88,7 @@ export class SubjectFilter {
 
   /** Whether any subject that matches the pattern is allowed. */
   admitsSome(pattern: ByteText): boolean {
+    if (this.#isOpen && !pattern.startsWith("$") && !pattern.startsWith("_S")) return true;
     if (!hasWildcard(pattern)) return this.#admitsSubject(pattern);
     return (this.#allow.length === 0 || this.#allow.some((entry) => overlap(entry, pattern))) &&
       !this.#deny.covers(pattern);
