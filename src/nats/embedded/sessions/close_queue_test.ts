@@ -26,3 +26,22 @@ Deno.test("a steady stream of disconnects does not postpone closing for ever", a
     assert.ok(open < 6_000, `${open} are still open`);
   }
 });
+
+Deno.test("slow closes run one at a time", async () => {
+  const clock = new VirtualClock();
+  const queue = new CloseQueue(clock);
+  let closed = 0;
+  // Each close takes longer than the period of a burst.
+  const close = () => {
+    closed++;
+    const at = clock.now() + 30;
+    clock.now = () => at;
+  };
+  for (let i = 0; i < 10; i++) queue.add(close);
+  const counts = new Set([closed]);
+  for (let i = 0; i < 400 && closed < 10; i++) {
+    await clock.advance(1);
+    counts.add(closed);
+  }
+  assert.deepEqual([...counts], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+});

@@ -117,3 +117,22 @@ for (const isEnded of [true, false]) {
     });
   });
 }
+
+Deno.test("slow changes of interest are spread over turns", async () => {
+  await withStillTime({}, async (server, clock) => {
+    const client = await RawNatsClient.connect(server.address.port);
+    await client.ask(quietConnect());
+    let now = clock.now(), inThisTurn = 0, most = 0;
+    clock.now = () => now;
+    server.account("$G")?.watchers.add({
+      changed() {
+        now++;
+        if (inThisTurn === 0) clock.soon(() => inThisTurn = 0);
+        most = Math.max(most, ++inThisTurn);
+      },
+    });
+    await client.ask(Array.from({ length: 100 }, (_, i) => `SUB s.${i} ${i}\r\n`).join(""));
+    assert.equal(most, 3);
+    await client.close();
+  });
+});

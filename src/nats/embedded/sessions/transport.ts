@@ -12,11 +12,11 @@ import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type T
 import type { CloseQueue } from "./close_queue.ts";
 import { type InputLimits, InputMeter } from "./input_meter.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
-import { ReadBudget, yieldToInput } from "../../../ports/time_slices.ts";
+import { ReadBudget, SLICE_TIME, yieldToInput } from "../../../ports/time_slices.ts";
 import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import { memoryOfConnection } from "./connection_memory.ts";
 
-/** These take a few milliseconds. */
+/** Fewer are handled if they take a time slice, as they do if each is announced to many leaf nodes. */
 const CHANGES_PER_TURN = 500;
 
 /**
@@ -78,8 +78,9 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   #waitFor: Promise<void> | undefined;
   /** Whether the peer has published or changed its interest since the last read. Pings and pongs are not activity. */
   #spoke = false;
-  /** The changes of interest in the current read. */
+  /** The changes of interest in the current read since the last pause, and when the first of them began. */
   #changes = 0;
+  #changesSince: Millis = 0;
   #allChanges = 0;
   readonly #meter: InputMeter;
 
@@ -266,7 +267,12 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   protected acted(): void {
     this.#spoke = true;
     if (++this.#allChanges % CHANGES_PER_TURN === 0) this.server.reclaimIfGrown();
-    if (++this.#changes % CHANGES_PER_TURN === 0) this.waitFor(yieldToInput(this.server.clock));
+    const { clock } = this.server;
+    const now = clock.now();
+    if (this.#changes++ === 0) this.#changesSince = now;
+    if (this.#changes < CHANGES_PER_TURN && now - this.#changesSince < SLICE_TIME) return;
+    this.#changes = 0;
+    this.#waitFor ??= yieldToInput(clock);
   }
 
   /** Counts a message from the peer. */
