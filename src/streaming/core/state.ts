@@ -171,6 +171,8 @@ interface ChannelFields {
   readonly groups: Map<string, QueueGroup>;
   /** By name. */
   readonly consumers: Map<string, Consumer>;
+  /** Local: how many of them are `direct`, which a stream's info does not count. */
+  directConsumers: number;
   /** The highest id ever given. */
   lastSubscriptionId: number;
   /** Set until the restore that has created the channel ends. */
@@ -259,6 +261,8 @@ export function removesAcked(channel: Channel): channel is IndexedChannel {
 export interface AccountStreams {
   readonly streams: Map<string, StreamChannel>;
   readonly subjects: SubjectMap<string>;
+  /** Local: `subjects` may be incomplete, because release 1.4.0 has loaded one of the streams. */
+  lacksSubjects?: true;
   /** Local: their bytes, by `num_replicas`. */
   readonly usage: Map<number, StorageBytes>;
 }
