@@ -227,6 +227,9 @@ export interface Audience {
   subjects?(): readonly SubjectBytes[];
 }
 
+/** The audience of a single reply. It waits only for room, or a slow client's requests would pile up in the API. */
+export const ANY_RECEIVER: Audience = { nextSubject: undefined };
+
 /** Calls `read` through {@link MessageBus.paced}, or at once if the bus lacks that. */
 export function readPaced<T>(
   bus: Pick<MessageBus, "paced">,

@@ -120,3 +120,30 @@ siteTest("a pull request expires in time while its consumer waits for a receiver
   assert.match((await control.next("late")).headers, /408 Request Timeout/);
   assert.ok(site.clock.now() - begun < 300);
 });
+
+for (const [operation, nodes] of [["DIRECT.GET", 1], ["DIRECT.GET", 3], ["STREAM.MSG.GET", 1]] as const) {
+  siteTest(
+    `each ${operation} on ${nodes} node(s) waits until the output has room`,
+    { ...SMALL, nodes },
+    async (site) => {
+      const control = await client(site.leader ?? assert.fail("no leader"));
+      const node = site.nodes.find((each) => each !== site.leader) ?? site.leader ?? assert.fail("no leader");
+      await create(control, "S", { allow_direct: true });
+      const opened = Promise.withResolvers<void>();
+      for (const i of NUMBERS) await put(control, "S.x", "", payloadOf(i).repeat(9));
+      const readers = await Promise.all(NUMBERS.map((i) => reader(node, `r${i}`, opened.promise)));
+      const asking = await client(node);
+      for (const i of NUMBERS) await asking.publish(`$JS.API.${operation}.S`, `{"seq":${i + 1}}`, { reply: `r${i}` });
+      await site.sleep(1_000);
+      const pending = (await pendingBytes(node)).reduce((sum, each) => sum + each);
+      assert.ok(pending > MB && pending < 10 * MB, `${pending} bytes wait`);
+      opened.resolve();
+      for (const [i, nats] of readers.entries()) {
+        const { payload } = await nats.next();
+        assert.ok(
+          (operation === "DIRECT.GET" ? payload : atob(JSON.parse(payload).message.data)) === payloadOf(i).repeat(9),
+        );
+      }
+    },
+  );
+}

@@ -9,7 +9,13 @@ import type { Clock } from "../../../ports/clock.ts";
 import { type Journal, mayYetCommit, NotCommitted } from "../../../ports/journal.ts";
 import { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
+import {
+  ANY_RECEIVER,
+  type BusSubscription,
+  type Inbound,
+  type MessageBus,
+  readPaced,
+} from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { latin1 } from "../../../protocol/bytes/bytes.ts";
 import { JSON_LENGTH_MAX, refusalOfJsonSize } from "../../../protocol/json/client_json.ts";
@@ -26,10 +32,11 @@ import {
   WrongField,
 } from "../../../protocol/jetstream/mod.ts";
 import { exceedsApiLevel } from "../../../protocol/jetstream_level.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import { refusalOfApiRequest } from "../../../protocol/refused_requests.ts";
 import { decodeText } from "../../../protocol/bytes/text.ts";
-import { type Awaitable, isLater, type Millis, type Sequence } from "../../../protocol/units.ts";
+import { andThen, type Awaitable, isLater, type Millis, type Sequence } from "../../../protocol/units.ts";
 import type { StepDown } from "../../failover/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";
 import { type Publisher, replyTo } from "../../publish/mod.ts";
@@ -51,6 +58,8 @@ const IN_FLIGHT_MAX = 10_000;
 const REQUESTS_PER_TURN = 32;
 /** The same for direct gets, which are cheaper. */
 export const GETS_PER_TURN = 512;
+/** A JSON reply leaves several times its size as garbage. From this size on, a small server may have to collect that. */
+const LARGE_REPLY = 32 * 1024;
 
 /**
  * Together these match what `>` does. They tell the nodes that serve read indexes from older ones and from clients that
@@ -105,6 +114,8 @@ export interface ApiOperation {
   handle(request: ApiRequest): Awaitable<ApiReply>;
   /** The operation is idempotent, so the next leader repeats a request whose outcome is unknown. */
   readonly isRepeatable?: boolean;
+  /** Its JSON reply holds a stored message, so it waits until the output has room. */
+  readonly isPaced?: boolean;
   /** Set for reads that the client's own node serves where it can. The other nodes then do not receive the request. */
   readonly onFollower?: (request: ApiRequest) => FollowerRead | undefined;
   /** Set for pulls, which have many replies: the next leader resumes them. */
@@ -153,6 +164,7 @@ export interface ApiDependencies {
   readonly clustered: boolean;
   /** Called for each request that is refused because too many are in flight. */
   readonly overloaded?: () => void;
+  readonly memory?: { readonly budget: Pick<MemoryBudget, "reclaim"> } | undefined;
   /** `strict: false` in the configuration. */
   readonly isLenient?: boolean | undefined;
   /** Commits the acks that retention has not seen yet. */
@@ -329,10 +341,7 @@ export class Api {
         return deposed?.();
       }
       const started = this.#startInTurn(operation, request, deposed);
-      const result = isLater(started) ? await started : started;
-      if (result === undefined) return;
-      if (isStepDown(result)) return this.#stepDown(operation, request, result);
-      this.#held.reply(operation, request, isApiError(result), () => this.#send(operation.replyType, request, result));
+      if (isLater(started)) await started;
     } catch (error) {
       // A request that may still take effect must not be refused. The next leader repeats it if that is safe.
       const isOpen = error instanceof NotCommitted &&
@@ -351,10 +360,20 @@ export class Api {
   }
 
   /** Spreads a burst of requests over several turns. A pull only registers, and a single request needs no limit. */
-  #startInTurn(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Awaitable<ApiReply> {
-    if (operation.lasting !== undefined || this.#inFlight === 1) return operation.handle(request);
-    const queue = operation.replyType === "" ? this.#gets : this.#requests;
-    return queue.run(() => this.#isLeading ? operation.handle(request) : void deposed?.());
+  #startInTurn(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Awaitable<void> {
+    const { isPaced = false, lasting, replyType } = operation;
+    if (lasting !== undefined || (this.#inFlight === 1 && !isPaced)) return this.#serve(operation, request);
+    const serve = () => this.#isLeading ? this.#serve(operation, request) : deposed?.();
+    const start = isPaced ? () => readPaced(this.#deps.bus, ANY_RECEIVER, serve) : serve;
+    return this.#inFlight === 1 ? start() : (replyType === "" ? this.#gets : this.#requests).run(start);
+  }
+
+  #serve(operation: ApiOperation, request: ApiRequest): Awaitable<void> {
+    return andThen(operation.handle(request), (result) => {
+      if (result === undefined) return;
+      if (isStepDown(result)) return this.#stepDown(operation, request, result);
+      this.#held.reply(operation, request, isApiError(result), () => this.#send(operation.replyType, request, result));
+    });
   }
 
   #rejectionOf(error: unknown, { subject }: ApiRequest): Rejection {
@@ -402,6 +421,7 @@ export class Api {
     // A stored message in base64, or a long list, may exceed max_payload. nats-server sends such replies too.
     if (headers === "" && bytes.length <= bus.maxPayload) bus.publish(reply, bytes, 0, bytes.length, provenance);
     else bus.publishAs!(reply, reply, NONE, bytes, 0, headers.length, bytes.length, provenance);
+    if (bytes.length >= LARGE_REPLY) this.#deps.memory?.budget.reclaim();
     // The audit advisory must not reveal messages to its subscribers.
     if (stored !== undefined) return;
     this.#advisories.audit({

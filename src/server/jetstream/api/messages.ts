@@ -13,22 +13,22 @@ import { findMessage, isContradictory, readGetRequest, selectsNothing } from "..
 import { counterBefore, type StreamChannel } from "../../../streaming/mod.ts";
 import type { DeleteMessage } from "../../../protocol/operations/operations.ts";
 import { counterIn } from "../../recovery/counters.ts";
-import type { Sequence } from "../../../protocol/units.ts";
+import { andThen, type Sequence } from "../../../protocol/units.ts";
 
 export function messageOperations(deps: StreamDependencies): ApiOperations {
   const followerGets = new FollowerGets(deps);
   return {
     "STREAM.MSG.GET": {
       replyType: "stream_msg_get_response",
+      isPaced: true,
       isRepeatable: true,
       handle: (request) => {
         const wanted = readGetRequest(fieldsOf(request));
         const isBatch = wanted.batch > 0 || wanted.maxBytes > 0 || wanted.multiLast.length > 0;
         if (isBatch || selectsNothing(wanted) || isContradictory(wanted)) return ApiErrors.badRequest;
-        return onStream(deps, request, async (channel) => {
-          const message = await findMessage(deps, channel, wanted, copyOf);
-          return message === undefined ? ApiErrors.noMessageFound : { message: jsonOf(message, wanted.omitsHeaders) };
-        });
+        const reply = (message: StoredCopy | undefined) =>
+          message === undefined ? ApiErrors.noMessageFound : { message: jsonOf(message, wanted.omitsHeaders) };
+        return onStream(deps, request, (channel) => andThen(findMessage(deps, channel, wanted, copyOf), reply));
       },
     },
     "STREAM.MSG.DELETE": {

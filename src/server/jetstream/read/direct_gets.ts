@@ -18,7 +18,7 @@ import {
   selectsNothing,
   sequenceAt,
 } from "./wanted_message.ts";
-import { readPaced } from "../../../ports/message_bus.ts";
+import { ANY_RECEIVER, readPaced } from "../../../ports/message_bus.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The subjects that one `multi_last` request may match. */
@@ -58,6 +58,15 @@ export function getDirectly(deps: StreamDependencies, request: ApiRequest): Awai
       typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(deps, channel, reply, wanted, batch)
     );
   }
+  return readPaced(bus, ANY_RECEIVER, () => sendOne(deps, request, wanted));
+}
+
+/** The stream may have been deleted while the read waited. */
+function sendOne(deps: StreamDependencies, request: ApiRequest, wanted: GetRequest): Awaitable<undefined> {
+  const { bus, machine } = deps;
+  const { reply } = request;
+  const channel = responderOf(machine, request);
+  if (channel === undefined) return sendStatus(bus, reply, "503");
   const send = replyingWithMessage(bus, reply, channel.stream.config.name, wanted.omitsHeaders ? undefined : "");
   return andThen(findMessage(deps, channel, wanted, send), (size) => {
     if (size === undefined) return sendStatus(bus, reply, "404 Message Not Found");

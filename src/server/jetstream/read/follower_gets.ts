@@ -2,6 +2,7 @@
  * Direct gets of one message from an indexed stream, served by the follower that the client is connected to. The follower
  * replies only with what its index and its store agree on, and leaves everything else to the leader.
  */
+import { ANY_RECEIVER, readPaced } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { WrongField } from "../../../protocol/jetstream/mod.ts";
 import { andThen, type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
@@ -39,9 +40,8 @@ export class FollowerGets {
     this.#inFlight++;
     try {
       if (!await this.#deps.journal.followerReads!.catchUp()) return false;
-      const isServed = this.#inFlight === 1
-        ? this.#reply(request, wanted)
-        : this.#turns.run(() => this.#reply(request, wanted));
+      const reply = () => readPaced(this.#deps.bus, ANY_RECEIVER, () => this.#reply(request, wanted));
+      const isServed = this.#inFlight === 1 ? reply() : this.#turns.run(reply);
       return isLater(isServed) ? await isServed : isServed;
     } catch (error) {
       if (error instanceof StoreFailed) return false;
