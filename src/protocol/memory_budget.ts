@@ -4,6 +4,7 @@
  * the same state takes the same part of the budget after a restart and on every node.
  */
 import { assert } from "./assert.ts";
+import { CopyMemory } from "./copy_memory.ts";
 import type { Millis } from "./units.ts";
 
 const MB = 1024 * 1024;
@@ -13,6 +14,8 @@ const STANDALONE_BASE = 56 * MB, NODE_BASE = 72 * MB;
 const POOL_MIN = 16 * MB;
 /** What the budget leaves of the pool for buffers and garbage: these bytes, within these shares. */
 const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
+/** The share of the buffers for messages that mirrors and sources have yet to store. */
+const COPIES_SHARE = 1 / 4;
 
 /** What the store or the log holds. Every node of a cluster has it. */
 export const STATE_ITEMS = [
@@ -89,6 +92,7 @@ export class MemoryBudget implements MemoryReport {
   readonly pool: number;
   readonly capacity: number;
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
+  readonly copies: CopyMemory = new CopyMemory(() => COPIES_SHARE * this.bufferShare * this.pool);
   /** Brings the state's figures up to date, if they are older than `age`. The streaming server sets it. */
   refresh: (age?: Millis) => void = () => {};
   /**

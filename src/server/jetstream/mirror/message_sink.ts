@@ -33,6 +33,8 @@ export interface MessageSink {
   unverified(position: Sequence): void;
   /** The consumer of an earlier stream of this name was deleted on the origin. */
   replaced(consumer: string): void;
+  /** Whether the message may wait in memory until it is stored. */
+  admits(message: OriginMessage): boolean;
   push(message: OriginMessage): void;
   /** Calls back once all messages pushed so far are stored. */
   whenStored(callback: () => void): void;

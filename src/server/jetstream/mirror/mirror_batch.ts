@@ -22,6 +22,8 @@ const ENTRIES_MAX = 10_000;
 
 const NONE = new Uint8Array(0);
 const decoder = new TextDecoder();
+/** Shared, because it keeps the size of its largest batch. It is empty between batches. */
+const packer = new MessagePacker();
 /** Conditions that the origin has checked; they would be wrong for a client that republishes the copy. */
 const CONDITIONS = ["Nats-Expected-", "Nats-Batch-"];
 const CONDITIONS_AND_SOURCE = [...CONDITIONS, `${SOURCE_HEADER}:`];
@@ -41,7 +43,6 @@ export class BatchBuilder {
   readonly #counterStream: string | undefined;
   readonly #transforms: readonly SubjectRewriting[];
   readonly #streamTransform: SubjectRewriting | undefined;
-  readonly #packer = new MessagePacker();
 
   /** `isExact`: every node has `Feature.originTimes` and `Feature.byteTransforms`. */
   constructor(channel: string, origin: StreamSource, readonly config: StreamConfig, readonly isExact: boolean) {
@@ -75,8 +76,8 @@ export class BatchBuilder {
       }
       if (mirror !== undefined) {
         const missing = message.sequence - after - 1;
-        if (missing > 0 || message.time !== time + BigInt(this.#packer.count) * timeStep) this.#close(operations, time);
-        if (this.#packer.count === 0) time = message.time;
+        if (missing > 0 || message.time !== time + BigInt(packer.count) * timeStep) this.#close(operations, time);
+        if (packer.count === 0) time = message.time;
         if (missing > 0 && !this.isExact) {
           for (; after + 1 < message.sequence && entries < ENTRIES_MAX; after++, entries++) {
             this.#add(NONE, { payload: NONE, data: 0 }, { after, sequence: after + 1 });
@@ -115,7 +116,7 @@ export class BatchBuilder {
 
   #add(subject: Uint8Array, { payload, data }: Content, place: Omit<Copied, "origin">): void {
     const mark = copyMark({ ...place, origin: this.#key });
-    this.#packer.addPlain(
+    packer.addPlain(
       subject,
       payload,
       0,
@@ -129,11 +130,11 @@ export class BatchBuilder {
   }
 
   #close(operations: Publish[], time: Nanos): void {
-    if (this.#packer.count === 0) return;
-    const { count, bytes, bounds } = this.#packer.packed();
+    if (packer.count === 0) return;
+    const { count, bytes, bounds } = packer.packed();
     const messages = { count, bytes: bytes.slice(), bounds: bounds.slice() };
     operations.push({ kind: "publish", channel: this.#channel, time, messages, conditional: true });
-    this.#packer.reset();
+    packer.reset();
   }
 }
 

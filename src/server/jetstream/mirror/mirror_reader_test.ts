@@ -27,6 +27,7 @@ function fixture(more: Partial<StreamSource> = {}, isMirror = false) {
   const sink = {
     ...{ isMirror, progress: progress as CopyProgress, findCopies: async () => new Map(), unread() {} },
     whenStored: (callback: () => void) => callback(),
+    admits: () => true,
     push: ({ sequence }: { sequence: number }) => progress.position = sequence,
     restart: async () => (done.push("restart"), world.commits && (progress.position = 0)),
     identify: async ({ created }: { created: number }) => (done.push(`identify ${created / 1e6}`), world.commits),

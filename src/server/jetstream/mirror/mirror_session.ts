@@ -196,11 +196,11 @@ export class MirrorSession {
   }
 
   #handleDelivery(message: OriginMessage): void {
-    const { recent, reconnect } = this.#deps;
+    const { recent, reconnect, sink } = this.#deps;
     this.#endStall();
     switch (decideDelivery(this.#state, message, recent.timeOf(message.sequence) ?? 0)) {
       case "store":
-        return this.#store(message);
+        return sink.admits(message) ? this.#store(message) : reconnect();
       case "skip":
         return this.#accept(message);
       case "repeat":

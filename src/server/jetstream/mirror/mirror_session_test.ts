@@ -50,6 +50,7 @@ function fixture(own: Partial<OriginConsumer> = {}, { position = 0, isVerified =
     api: { client: world.client, nextSequence: async (from: number) => (done.push(`next ${from}`), world.next) },
     sink: {
       isMirror,
+      admits: () => true,
       push: ({ sequence }: { sequence: number }) => done.push(`store ${sequence}`),
       findCopies: async (sequences: number[]) => (done.push(`find ${sequences}`), world.copies),
       whenStored: (callback: () => void) => world.stored(callback),

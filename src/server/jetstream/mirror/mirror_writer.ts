@@ -17,6 +17,7 @@ import {
   sourceKey,
   type StreamSource,
 } from "../../../protocol/jetstream/mod.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import type { CopyDoubts } from "../../../protocol/monitoring/diagnosis.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Publish } from "../../../protocol/operations/operations.ts";
@@ -49,6 +50,10 @@ import { Pauses } from "../../../ports/time_slices.ts";
 import { fnv1a } from "../../../protocol/bytes/text.ts";
 
 const MESSAGES_PER_COMMIT = 1_000;
+/** What a queued message takes beside its bytes. */
+const MESSAGE_OVERHEAD = 500;
+/** A commit of this size leaves garbage that a small server may have to collect. */
+const LARGE_COMMIT = 128 * 1024;
 /** Backoff while the stream is full or the journal is busy. */
 const RETRY_FIRST: Millis = 50;
 const RETRY_LAST: Millis = 2_000;
@@ -76,6 +81,7 @@ export interface WriterDependencies extends MessageStores {
   readonly log: Log;
   /** This server's JetStream domain; empty if it has none. */
   readonly domain: string;
+  readonly memory?: { readonly budget: Pick<MemoryBudget, "copies" | "reclaim"> } | undefined;
 }
 
 export class MirrorWriter implements MessageSink {
@@ -91,6 +97,7 @@ export class MirrorWriter implements MessageSink {
   position: Sequence;
   /** Messages after `position`, in ascending order. */
   #queue: OriginMessage[] = [];
+  #queueBytes = 0;
   /** Callbacks that wait for `position` to reach a sequence, in ascending order. */
   #waiters: { readonly sequence: Sequence; readonly callback: () => void }[] = [];
   #builder: BatchBuilder | undefined;
@@ -147,9 +154,14 @@ export class MirrorWriter implements MessageSink {
     this.#reader.retire(done);
   }
 
+  admits(message: OriginMessage): boolean {
+    return this.#deps.memory?.budget.copies.admits(this, memoryOf(message)) ?? true;
+  }
+
   push(message: OriginMessage): void {
     assert(message.sequence > (this.#queue.at(-1)?.sequence ?? 0), "messages are queued in ascending order");
     this.#queue.push(message);
+    this.#count(memoryOf(message));
     if (this.#isWriting) return;
     this.#isWriting = true;
     this.#deps.clock.soon(() => void this.#write());
@@ -328,7 +340,14 @@ export class MirrorWriter implements MessageSink {
       // A standalone server may commit without yielding to the event loop.
       if (pauses.isDue) await pauses.pause();
     }
+    // What is left belongs to a stopped writer or a deleted stream.
+    this.#deps.memory?.budget.copies.set(this, 0);
     this.#isWriting = false;
+  }
+
+  #count(bytes: number): void {
+    this.#queueBytes += bytes;
+    this.#deps.memory?.budget.copies.set(this, this.#isStopped ? 0 : this.#queueBytes);
   }
 
   #nextBatch(stream: Stream): Batch {
@@ -371,7 +390,9 @@ export class MirrorWriter implements MessageSink {
   #advance(): void {
     const position = this.position = this.#applied.position;
     const stored = this.#queue.findIndex(({ sequence }) => sequence > position);
-    this.#queue = stored < 0 ? [] : this.#queue.slice(stored);
+    const freed = this.#queue.splice(0, stored < 0 ? Infinity : stored).reduce((sum, each) => sum + memoryOf(each), 0);
+    this.#count(-freed);
+    if (freed >= LARGE_COMMIT) this.#deps.memory?.budget.reclaim();
     while ((this.#waiters[0]?.sequence ?? Infinity) <= position) this.#waiters.shift()?.callback();
   }
 
@@ -379,6 +400,7 @@ export class MirrorWriter implements MessageSink {
   #rejectOversized(sequence: Sequence): void {
     this.#reader.status.pending += this.#queue.length;
     this.#queue = [];
+    this.#count(-this.#queueBytes);
     this.#waiters = [];
     const { description, ...codes } = ApiErrors.messageTooLarge;
     const remedy = `raise max_msg_size, or delete message ${sequence} from "${this.#origin.name}"`;
@@ -409,6 +431,10 @@ export function consumerIdentities(
 function withoutFlowControl(isMirror: boolean): ApiError {
   const description = `stream ${isMirror ? "mirror" : "source"} consumer requires flow control ack policy`;
   return { code: 400, err_code: isMirror ? 10214 : 10217, description };
+}
+
+function memoryOf({ subject, payload }: OriginMessage): number {
+  return MESSAGE_OVERHEAD + subject.length + payload.length;
 }
 
 function timeStep(stream: Stream): Nanos {

@@ -1,0 +1,31 @@
+/**
+ * Limits the messages that all mirrors and sources have received and not yet stored. An origin sends up to 32 MB ahead, and
+ * a copy cannot lower that. A copy that is refused drops the delivery, and resumes once it has stored what it holds.
+ *
+ * Invariant: the total stays within twice the limit and one message. A copy that cannot store does not stop the others.
+ */
+export class CopyMemory {
+  readonly #limit: () => number;
+  /** The bytes of each copy that holds any. */
+  readonly #held = new Map<object, number>();
+  #total = 0;
+
+  constructor(limit: () => number) {
+    this.#limit = limit;
+  }
+
+  /** Beyond the limit, a copy gets only its equal share, or one message. */
+  admits(copy: object, bytes: number): boolean {
+    const limit = this.#limit();
+    if (this.#total + bytes <= limit) return true;
+    const own = this.#held.get(copy);
+    return this.#total <= 2 * limit && (own === undefined || own + bytes <= limit / this.#held.size);
+  }
+
+  /** Records what the copy holds now. */
+  set(copy: object, bytes: number): void {
+    this.#total += bytes - (this.#held.get(copy) ?? 0);
+    if (bytes === 0) this.#held.delete(copy);
+    else this.#held.set(copy, bytes);
+  }
+}
