@@ -2,7 +2,7 @@
  * Limits the messages that all mirrors and sources have received and not yet stored. An origin sends up to 32 MB ahead, and
  * a copy cannot lower that. A copy that is refused drops the delivery, and resumes once it has stored what it holds.
  *
- * Invariant: the total stays within twice the limit and one message. A copy that cannot store does not stop the others.
+ * Invariant: the total stays within twice the limit and one message.
  */
 export class CopyMemory {
   readonly #limit: () => number;
@@ -12,6 +12,11 @@ export class CopyMemory {
 
   constructor(limit: () => number) {
     this.#limit = limit;
+  }
+
+  /** Whether a copy that cannot store must give up all but its next message, so that it does not stop the others. */
+  get isShort(): boolean {
+    return this.#total > this.#limit();
   }
 
   /** Beyond the limit, a copy gets only its equal share, or one message. */

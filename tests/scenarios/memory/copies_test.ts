@@ -6,7 +6,9 @@ import { siteTest } from "../../support/mqtt/mqtt_site.ts";
 import type { NatsWire } from "../../support/nats/nats_wire.ts";
 import { client, create, MB, put, SMALL } from "./support.ts";
 
-const COUNT = 6, SIZE = 900_000, COPIES = 12;
+const COUNT = 24, SIZE = 200_000;
+const NAMES = Array.from({ length: 12 }, (_, i) => `C${i}`);
+const FULL = { max_msgs: 1, discard: "new" };
 
 async function fill(nats: NatsWire, name: string, retention: string): Promise<void> {
   await create(nats, name, { retention });
@@ -28,19 +30,25 @@ function watchCopies() {
 
 for (const retention of ["limits", "workqueue"]) {
   siteTest(
-    `many sources of ${retention} origins hold little memory, and copy each message once`,
+    `full sources of ${retention} origins hold little memory, and then copy each message once`,
     SMALL,
     async (site) => {
       using memory = watchCopies();
       const nats = await client(site.leader ?? assert.fail("no leader"));
-      const names = Array.from({ length: COPIES }, (_, i) => `O${i}`);
-      for (const name of names) await fill(nats, name, retention);
-      await create(nats, "ALL", { subjects: [], sources: names.map((name) => ({ name })) });
+      const configOf = (name: string) => ({ name, subjects: [], sources: [{ name: `O${name}` }] });
+      for (const name of NAMES) await fill(nats, `O${name}`, retention);
+      for (const name of NAMES) await create(nats, name, { ...configOf(name), ...FULL });
+      await site.sleep(20_000);
+      for (const name of NAMES) await nats.api(`STREAM.UPDATE.${name}`, configOf(name));
       await site.sleep(60_000);
-      const { state } = await nats.api("STREAM.INFO.ALL");
-      assert.deepEqual([state.messages, state.num_subjects], [COPIES * COUNT, COPIES * COUNT]);
-      assert.equal((await nats.api("STREAM.INFO.O0")).state.messages, retention === "limits" ? COUNT : 0);
-      assert.ok(memory.peak > 2 * MB && memory.peak < 9 * MB, `${memory.peak} bytes were held`);
+      for (const name of NAMES) {
+        const [copy, origin] = [await nats.api(`STREAM.INFO.${name}`), await nats.api(`STREAM.INFO.O${name}`)];
+        assert.deepEqual(
+          [copy.state.messages, copy.state.num_subjects, origin.state.messages],
+          [COUNT, COUNT, retention === "limits" ? COUNT : 0],
+        );
+      }
+      assert.ok(memory.peak > 2 * MB && memory.peak < 8 * MB + SIZE, `${memory.peak} bytes were held`);
       assert.equal(memory.now, 0);
     },
   );
@@ -51,13 +59,15 @@ siteTest("full mirrors stop no other, and their deletion frees their memory", SM
   const nats = await client(site.leader ?? assert.fail("no leader"));
   await fill(nats, "O", "limits");
   const mirror = { subjects: [], mirror: { name: "O" } };
-  for (const name of ["A", "B"]) await create(nats, name, { ...mirror, max_msgs: 1, discard: "new" });
-  await site.sleep(10_000);
-  assert.ok(memory.now > 2 * MB, `${memory.now} bytes are held`);
-  await create(nats, "C", mirror);
+  for (const name of NAMES) await create(nats, name, { ...mirror, ...FULL });
+  await site.sleep(20_000);
+  assert.ok(memory.now > 2 * MB && memory.now <= 4 * MB, `${memory.now} bytes are held`);
+  const { lag, error } = (await nats.api("STREAM.INFO.C0")).mirror;
+  assert.deepEqual([lag, error.description], [COUNT - 1, "maximum messages exceeded"]);
+  await create(nats, "M", mirror);
   await site.sleep(30_000);
-  assert.equal((await nats.api("STREAM.INFO.C")).state.messages, COUNT);
-  for (const name of ["A", "B"]) await nats.api(`STREAM.DELETE.${name}`);
+  assert.equal((await nats.api("STREAM.INFO.M")).state.messages, COUNT);
+  for (const name of NAMES) await nats.api(`STREAM.DELETE.${name}`);
   await site.sleep(5_000);
   assert.equal(memory.now, 0);
 });

@@ -155,13 +155,13 @@ export class MirrorWriter implements MessageSink {
   }
 
   admits(message: OriginMessage): boolean {
-    return this.#deps.memory?.budget.copies.admits(this, memoryOf(message)) ?? true;
+    return this.#deps.memory?.budget.copies.admits(this, memoryOf([message])) ?? true;
   }
 
   push(message: OriginMessage): void {
     assert(message.sequence > (this.#queue.at(-1)?.sequence ?? 0), "messages are queued in ascending order");
     this.#queue.push(message);
-    this.#count(memoryOf(message));
+    this.#count(memoryOf([message]));
     if (this.#isWriting) return;
     this.#isWriting = true;
     this.#deps.clock.soon(() => void this.#write());
@@ -334,6 +334,7 @@ export class MirrorWriter implements MessageSink {
       this.#advance();
       if (this.position > before) retryAfter = RETRY_FIRST;
       else if (!this.#isStopped) {
+        if (this.#queue.length > 1 && this.#deps.memory?.budget.copies.isShort === true) this.#dropAfter(1);
         await sleep(clock, retryAfter);
         retryAfter = Math.min(2 * retryAfter, RETRY_LAST);
       }
@@ -390,7 +391,7 @@ export class MirrorWriter implements MessageSink {
   #advance(): void {
     const position = this.position = this.#applied.position;
     const stored = this.#queue.findIndex(({ sequence }) => sequence > position);
-    const freed = this.#queue.splice(0, stored < 0 ? Infinity : stored).reduce((sum, each) => sum + memoryOf(each), 0);
+    const freed = memoryOf(this.#queue.splice(0, stored < 0 ? Infinity : stored));
     this.#count(-freed);
     if (freed >= LARGE_COMMIT) this.#deps.memory?.budget.reclaim();
     while ((this.#waiters[0]?.sequence ?? Infinity) <= position) this.#waiters.shift()?.callback();
@@ -398,13 +399,18 @@ export class MirrorWriter implements MessageSink {
 
   /** Reads the origin again later: by then the limit may be raised, or the message deleted there. */
   #rejectOversized(sequence: Sequence): void {
-    this.#reader.status.pending += this.#queue.length;
-    this.#queue = [];
-    this.#count(-this.#queueBytes);
-    this.#waiters = [];
     const { description, ...codes } = ApiErrors.messageTooLarge;
     const remedy = `raise max_msg_size, or delete message ${sequence} from "${this.#origin.name}"`;
-    this.#reader.reconnect({ ...codes, description: `${description}: ${remedy}` });
+    this.#dropAfter(0, { ...codes, description: `${description}: ${remedy}` });
+  }
+
+  /** Keeps `count` queued messages, and ends the session. The next one begins once those are stored. */
+  #dropAfter(count: number, error?: ApiError): void {
+    const dropped = this.#queue.splice(count);
+    this.#count(-memoryOf(dropped));
+    this.#reader.status.pending += dropped.length;
+    this.#waiters = [];
+    this.#reader.reconnect(error);
   }
 }
 
@@ -433,8 +439,8 @@ function withoutFlowControl(isMirror: boolean): ApiError {
   return { code: 400, err_code: isMirror ? 10214 : 10217, description };
 }
 
-function memoryOf({ subject, payload }: OriginMessage): number {
-  return MESSAGE_OVERHEAD + subject.length + payload.length;
+function memoryOf(messages: readonly OriginMessage[]): number {
+  return messages.reduce((sum, { subject, payload }) => sum + MESSAGE_OVERHEAD + subject.length + payload.length, 0);
 }
 
 function timeStep(stream: Stream): Nanos {
