@@ -7,7 +7,7 @@ import type { NatsWire } from "../../support/nats/nats_wire.ts";
 import { client, create, MB, put, SMALL } from "./support.ts";
 
 const COUNT = 24, SIZE = 200_000;
-const NAMES = Array.from({ length: 12 }, (_, i) => `C${i}`);
+const NAMES = Array.from({ length: 12 }, (_, i) => `copy${i}`);
 const FULL = { max_msgs: 1, discard: "new" };
 
 async function fill(nats: NatsWire, name: string, retention: string): Promise<void> {
@@ -62,7 +62,7 @@ siteTest("full mirrors stop no other, and their deletion frees their memory", SM
   for (const name of NAMES) await create(nats, name, { ...mirror, ...FULL });
   await site.sleep(20_000);
   assert.ok(memory.now > 2 * MB && memory.now <= 4 * MB, `${memory.now} bytes are held`);
-  const { lag, error } = (await nats.api("STREAM.INFO.C0")).mirror;
+  const { lag, error } = (await nats.api("STREAM.INFO.copy0")).mirror;
   assert.deepEqual([lag, error.description], [COUNT - 1, "maximum messages exceeded"]);
   await create(nats, "M", mirror);
   await site.sleep(30_000);

@@ -64,7 +64,7 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
   readonly mutations: KeyedQueue;
   /** Commits the acks that retention has not seen yet. */
   flushAcks(): Awaitable<void>;
-  readonly purgeOffline?: (channel: string) => Promise<void>;
+  readonly purgeOffline?: (channel: string) => Promise<number>;
   /** Resolves when this server receives the publishes to all subjects of the channel's stream. */
   whenSubscribed(channel: string): Awaitable<void>;
 }
