@@ -4,14 +4,9 @@ import { StreamingServer } from "../../../src/server/mod.ts";
 import { FileMessageLog } from "../../../src/store/file/messages/mod.ts";
 import { MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { addConsumer, client, create, headers, put } from "../memory/support.ts";
+import { watch } from "./support.ts";
 
 const DAY = 86_400e9;
-
-/** Calls `onRead` for each read of the property. */
-function watch<T>(object: T, key: keyof T, onRead: () => void): void {
-  const value = object[key];
-  Object.defineProperty(object, key, { get: () => (onRead(), value) });
-}
 
 for (const nodes of [1, 3] as const) {
   Deno.test(`${nodes} idle nodes visit no stream or consumer, and set no timer for one`, async () => {
