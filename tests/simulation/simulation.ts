@@ -40,6 +40,7 @@ export const INVARIANTS = [
   "every reply is final",
   "removed only on evidence",
   "no message is skipped",
+  "no false warning",
   "a reply is true",
   "batches are whole",
   "counters are exact",
