@@ -53,7 +53,7 @@ export function recoverSlice(
     }
     if (problem !== undefined || slice.records === 0) corrupt.push(...rebuild(slice, context));
     slice.physicalEnd = slice.data.file.size();
-    slice.recovered(index.size());
+    slice.recovered(slice.index.file.size());
     slice.data.unsynced = slice.index.unsynced = context.unclean;
     return corrupt;
   } catch (error) {
