@@ -41,13 +41,19 @@ export function areEqual(a: Uint8Array, b: Uint8Array): boolean {
   return sameBytes(a, 0, a.length, b, 0, b.length);
 }
 
+/** Up to this length, `String.fromCharCode` is faster than a call to the runtime's decoders. */
+export const SHORT_TEXT = 40;
+/** Its argument lists, by length. */
+const characterCodes: number[][] = [];
+
 /** Decodes `bytes[start, end)` as one character per byte. The result is a map key: equal exactly if the bytes are. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
-  // V8 keeps a longer concatenation as a tree, which takes 32 bytes for each character.
-  if (end - start > 12) return bufferOf(bytes).toString("latin1", start, end);
-  let text = "";
-  for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i]!);
-  return text;
+  const length = Math.min(end, bytes.length) - start;
+  if (length <= 0) return "";
+  if (length > SHORT_TEXT) return bufferOf(bytes).toString("latin1", start, end);
+  const codes = characterCodes[length] ??= Array.from({ length }, () => 0);
+  for (let i = 0; i < length; i++) codes[i] = bytes[start + i]!;
+  return String.fromCharCode.apply(null, codes);
 }
 
 /** Avoids `toBase64()` and `toHex()`, which the runtime of the compiled binary may lack. */

@@ -2,6 +2,8 @@
  * Fast UTF-8 coding of short strings. A call to the runtime's encoder costs more than copying a name, so short ASCII
  * strings are copied in a loop, and recurring names are cached instead of being allocated again.
  */
+import { latin1, SHORT_TEXT } from "./bytes.ts";
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -24,6 +26,13 @@ export function encodeText(text: string, into: Uint8Array, at: number): number {
   return at + length;
 }
 
+const scratch = new Uint8Array(768);
+
+/** Returns the encoding of `text`, which is valid until the next call. A new array would cost more than its use. */
+export function borrowedBytesOf(text: string): Uint8Array {
+  return 3 * text.length > scratch.length ? encoder.encode(text) : scratch.subarray(0, encodeText(text, scratch, 0));
+}
+
 function encodeLong(text: string, into: Uint8Array, at: number): number {
   return at + encoder.encodeInto(text, into.subarray(at)).written;
 }
@@ -33,21 +42,23 @@ export function decodeText(bytes: Uint8Array, start: number, end: number): strin
   const length = end - start;
   if (length === 0) return "";
   if (length > MAX_SHORT) return decoder.decode(bytes.subarray(start, end));
-  let hash = length;
-  for (let i = start; i < end; i++) hash = Math.imul(hash, 31) + bytes[i]! | 0;
+  let hash = length, bits = 0;
+  for (let i = start; i < end; i++) {
+    const byte = bytes[i]!;
+    hash = Math.imul(hash, 31) + byte | 0;
+    bits |= byte;
+  }
+  if (bits >= 0x80) return decoder.decode(bytes.subarray(start, end));
   const slot = (hash ^ (hash >>> 9) ^ (hash >>> 18)) & (CACHE_SLOTS - 1);
   const text = known[slot]!;
   if (isText(text, bytes, start, length)) return text;
-  return known[slot] = decoder.decode(bytes.subarray(start, end));
+  return known[slot] = length > SHORT_TEXT ? decoder.decode(bytes.subarray(start, end)) : latin1(bytes, start, end);
 }
 
-/** Only ASCII text can compare equal. */
+/** The bytes must be ASCII. */
 function isText(text: string, bytes: Uint8Array, start: number, length: number): boolean {
   if (text.length !== length) return false;
-  for (let i = 0; i < length; i++) {
-    const byte = bytes[start + i]!;
-    if (byte >= 0x80 || text.charCodeAt(i) !== byte) return false;
-  }
+  for (let i = 0; i < length; i++) if (text.charCodeAt(i) !== bytes[start + i]) return false;
   return true;
 }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { decodeText, encodeText } from "./text.ts";
+import { latin1 } from "./bytes.ts";
+import { borrowedBytesOf, decodeText, encodeText } from "./text.ts";
 
 const TEXTS = [
   "",
@@ -38,4 +39,21 @@ Deno.test("invalid UTF-8 becomes U+FFFD and does not match a cached text with th
   for (let round = 0; round < 2; round++) assert.equal(decodeText(latin, 0, 2), "\ufffdA");
   const proper = new TextEncoder().encode("\ufffdA");
   assert.equal(decodeText(proper, 0, proper.length), "\ufffdA");
+});
+
+Deno.test("texts of every length are decoded alike, whether short or long", () => {
+  for (const filler of ["a", "ü"]) {
+    for (let length = 0; length < 80; length++) {
+      const text = `${filler.repeat(length)}${length}`, bytes = new TextEncoder().encode(`<${text}>`);
+      assert.equal(decodeText(bytes, 1, bytes.length - 1), text);
+      assert.equal(latin1(bytes, 1, bytes.length - 1), String.fromCharCode(...bytes.subarray(1, -1)));
+      assert.equal(latin1(bytes, 0, bytes.length + 3), String.fromCharCode(...bytes));
+    }
+  }
+});
+
+Deno.test("borrowed bytes are whole, however long the text", () => {
+  for (const text of [...TEXTS, "€".repeat(256), "€".repeat(257), "x".repeat(1_000)]) {
+    assert.deepEqual(borrowedBytesOf(text), new TextEncoder().encode(text));
+  }
 });

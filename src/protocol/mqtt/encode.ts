@@ -38,10 +38,15 @@ export function encodeConnack(version: Version, reason: number, isPresent: boole
 }
 
 export function encodeAck(version: Version, type: AckPacket["type"], id: number, reason: number): Uint8Array {
-  const first = type << 4 | (type === PacketType.pubrel ? 2 : 0);
-  return version === 5 && reason !== Reason.success
-    ? Uint8Array.of(first, 3, id >> 8, id, reason)
-    : Uint8Array.of(first, 2, id >> 8, id);
+  const hasReason = version === 5 && reason !== Reason.success;
+  // `Uint8Array.of` is several times slower.
+  const ack = new Uint8Array(hasReason ? 5 : 4);
+  ack[0] = type << 4 | (type === PacketType.pubrel ? 2 : 0);
+  ack[1] = ack.length - 2;
+  ack[2] = id >> 8;
+  ack[3] = id;
+  if (hasReason) ack[4] = reason;
+  return ack;
 }
 
 export function encodeSuback(version: Version, id: number, reasons: readonly number[]): Uint8Array {

@@ -3,6 +3,7 @@
  *
  *     length of the JSON (4) | JSON | the properties and the payload of an MQTT message, if it has one
  */
+import { borrowedBytesOf } from "../../protocol/bytes/text.ts";
 import {
   checkProperties,
   type MqttMessage,
@@ -147,7 +148,6 @@ type MessageFields = [subject: string, qos: Qos, retain: boolean, lifetime: numb
 
 const HEAD = 4;
 const IDENTIFIER_MAX = 0xfff_ffff;
-const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /** About what the stream counts for an entry, a completion, or a record's fields. */
@@ -161,10 +161,10 @@ export function recordSizeOf({ subject, properties, payload }: MqttMessage): num
 export function encodeRecord(fields: object, message?: MqttMessage): Uint8Array {
   const described = message &&
     [message.subject, message.qos, message.retain, message.lifetime, message.properties.length];
-  const json = encoder.encode(JSON.stringify(described === undefined ? [fields] : [fields, described]));
+  const json = borrowedBytesOf(JSON.stringify(described === undefined ? [fields] : [fields, described]));
   const end = HEAD + json.length;
   const record = new Uint8Array(end + (message === undefined ? 0 : message.properties.length + message.payload.length));
-  record.set([json.length >>> 24, json.length >>> 16, json.length >>> 8, json.length]);
+  for (let i = 0; i < HEAD; i++) record[i] = json.length >>> 8 * (HEAD - 1 - i);
   record.set(json, HEAD);
   if (message === undefined) return record;
   record.set(message.properties, end);

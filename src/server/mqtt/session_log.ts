@@ -9,6 +9,7 @@
 import { type Cancel, sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { Pauses } from "../../ports/time_slices.ts";
+import { borrowedBytesOf } from "../../protocol/bytes/text.ts";
 import { MessagePacker } from "../../protocol/operations/message_packer.ts";
 import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
@@ -51,8 +52,6 @@ const RESERVE_SHARE = 1 / 8;
 const BUSY_DELAY: Millis = 20;
 /** What the stream counts for a body besides its data. */
 const BODY_OVERHEAD = 30 + Kind.body.length;
-
-const encoder = new TextEncoder();
 
 /** A subject and its data. */
 export type Record = readonly [subject: string, data: Uint8Array];
@@ -245,7 +244,7 @@ export class SessionLog {
   #add(subject: string, data: Uint8Array): Sequence {
     const packer = this.#packer();
     const before = packer.size;
-    packer.addPlain(encoder.encode(subject), data, 0, 0, 0, 0, data.length);
+    packer.addPlain(borrowedBytesOf(subject), data, 0, 0, 0, 0, data.length);
     this.#unstoredBytes += packer.size - before;
     return this.#next++;
   }

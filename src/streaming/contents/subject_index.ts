@@ -21,6 +21,8 @@ import { SubjectTable } from "./subject_table.ts";
  */
 const STEPS = 16;
 const ROWS = 512;
+/** It begins with these rows, which cost about one step. */
+const NEAR_ROWS = 16;
 /** From this size on, replacing the index is cheaper than removing every message. */
 const CLEARED_FROM = 4_096;
 
@@ -378,14 +380,14 @@ export class SubjectIndex implements StreamContents {
     const rows = this.rows;
     let before = this.table.first(id);
     if (before >= sequence) return 0;
-    for (let reached = sequence;;) {
+    for (let reached = sequence, most = NEAR_ROWS;; most = ROWS) {
+      reached = rows.goBack(reached, id, most);
+      if (rows.subject === id) return reached;
       for (let step = 0; step < STEPS; step++) {
         const next = this.nextTo(before);
         if (next === 0 || next >= sequence) return before;
         before = next;
       }
-      reached = rows.goBack(reached, id, ROWS);
-      if (rows.subject === id) return reached;
     }
   }
 }
