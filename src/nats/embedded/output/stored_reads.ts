@@ -105,8 +105,10 @@ export class StoredReads {
 
   /** Nobody waits for a stalled connection while another one can take the messages. The output limit closes it. */
   #laggardOf(recipients: Recipients): Outbox | undefined {
+    const next = recipients.next();
+    if (next.length === 0) return undefined;
     const portion = this.#portion;
-    const lagging = recipients.next().filter(({ pending }) => pending > portion);
+    const lagging = next.filter(({ pending }) => pending > portion);
     if (lagging.length === 0) return undefined;
     const now = this.#clock.now();
     const reading = lagging.find((outbox) => !outbox.isStalled(now));

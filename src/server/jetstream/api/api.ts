@@ -41,7 +41,7 @@ import type { StepDown } from "../../failover/mod.ts";
 import type { Outbound } from "../../replica/mod.ts";
 import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
-import { apiPrefixes, routeOf } from "./api_subjects.ts";
+import { apiPrefixes, Routes } from "./api_subjects.ts";
 import { type HeldPull, RequestReplay } from "./request_replay.ts";
 import { identityHeaders, identityIn } from "../mirror/stream_identity.ts";
 import { sendStatus } from "../statuses.ts";
@@ -179,7 +179,8 @@ interface Rejection {
 
 export class Api {
   readonly #deps: ApiDependencies;
-  readonly #operations: ReadonlyMap<string, ApiOperation>;
+  readonly #operations: ApiOperations;
+  readonly #routes: Routes<ApiOperation>;
   readonly #held: RequestReplay;
   readonly #advisories: Advisories;
   readonly #failures: LimitedLog;
@@ -196,7 +197,8 @@ export class Api {
 
   constructor(deps: ApiDependencies, operations: ApiOperations) {
     this.#deps = deps;
-    this.#operations = new Map(Object.entries(operations));
+    this.#operations = operations;
+    this.#routes = new Routes(operations);
     this.#held = new RequestReplay(
       deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock, account: deps.account } : undefined,
     );
@@ -228,7 +230,7 @@ export class Api {
   /** Called when this server stops leading. Requests are then only buffered, and so are the pulls that were waiting. */
   yield(pulls: Iterable<Omit<HeldPull, "operation">> = []): void {
     this.#isLeading = false;
-    const operation = required(this.#operations.get("CONSUMER.MSG.NEXT"), "the operation of pulls");
+    const operation = required(this.#operations["CONSUMER.MSG.NEXT"], "the operation of pulls");
     for (const pull of pulls) this.#held.keepPull(latin1(pull.request.reply), { ...pull, operation });
   }
 
@@ -263,17 +265,21 @@ export class Api {
     // A consumer's delivery shows another subject than the one it was sent to. Where an account imports the whole API,
     // messages for buckets arrive here as well: `$JS.API.$KV.<bucket>.<key>`.
     if (!subject.startsWith(prefix) || subject[prefix.length] === "$") return;
-    const route = routeOf(this.#operations, subject.slice(prefix.length));
+    const route = this.#routes.find(subject, prefix.length);
     const size = payloadEnd - payloadStart;
     const text = size > JSON_LENGTH_MAX ? "" : decodeText(buffer, payloadStart, payloadEnd).trim();
     const client = this.#advisories.clientOf(route?.operation.replyType);
     const headers = message.headersStart === payloadStart ? "" : decodeText(buffer, message.headersStart, payloadStart);
-    const options = {
+    const request = {
+      names: route?.names ?? [],
+      text,
+      reply,
+      subject,
+      client,
       streamIdentity: headers === "" ? undefined : identityIn(headers),
       isLenient: this.#deps.isLenient,
-      isClientsOnly: headers.includes(`\n${CLIENTS_ONLY_HEADER}:`),
+      isClientsOnly: headers !== "" && headers.includes(`\n${CLIENTS_ONLY_HEADER}:`),
     };
-    const request = { names: route?.names ?? [], text, reply, subject, client, ...options };
     const rejection = route?.isWellFormed === true
       ? payloadRejection(size, text) ?? levelRejection(headers, route.operation, text)
       : { error: badRequest(refusalOfApiRequest(subject, subject.slice(prefix.length))), status: "503" };
@@ -454,6 +460,7 @@ function payloadRejection(size: number, text: string): Rejection | undefined {
 
 /** A nats-server asks for its own API level when it creates or resets the consumer of a mirror or source. */
 function levelRejection(headers: string, { replyType }: ApiOperation, text: string): Rejection | undefined {
+  if (headers === "") return undefined;
   const required = /\nNats-Required-Api-Level: *(\S+)/.exec(headers)?.[1];
   if (required === undefined || !exceedsApiLevel(required)) return undefined;
   const isForOrigin = replyType === "consumer_reset_response"

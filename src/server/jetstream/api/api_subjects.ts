@@ -18,8 +18,14 @@ const EXCEPTIONS: ReadonlyMap<string, NameCount> = new Map([
   ["DIRECT.GET", [1, Infinity]],
 ]);
 
-/** The longest operation, e.g. `CONSUMER.MSG.NEXT`, in tokens. */
-const OPERATION_TOKENS_MAX = 3;
+const DOT = 0x2e;
+
+interface Branch<T> {
+  readonly token: string;
+  readonly children: Branch<T>[];
+  /** Set if an operation ends with this token. */
+  end?: { readonly operation: T; readonly nameCount: NameCount };
+}
 
 export interface Route<T> {
   readonly operation: T;
@@ -33,27 +39,57 @@ export function apiPrefixes(domain: string): readonly string[] {
   return domain === "" ? ["$JS.API."] : ["$JS.API.", `$JS.${domain}.API.`];
 }
 
-/** Finds the operation for the part of a subject that follows the API prefix. The longest key wins. */
-export function routeOf<T>(operations: ReadonlyMap<string, T>, subject: string): Route<T> | undefined {
-  for (let tokens = OPERATION_TOKENS_MAX; tokens > 0; tokens--) {
-    const end = endOfTokens(subject, tokens);
-    const key = subject.slice(0, end);
-    const operation = operations.get(key);
-    if (operation === undefined) continue;
-    const names = end === subject.length ? [] : subject.slice(end + 1).split(".");
-    const [min, max] = nameCountOf(key);
-    return { operation, names, isWellFormed: names.length >= min && names.length <= max && !names.includes("") };
+/** The operations, in a tree of their tokens. */
+export class Routes<T> {
+  readonly #root: Branch<T> = { token: "", children: [] };
+
+  /** A key has the operation's tokens, e.g. `STREAM.CREATE`. */
+  constructor(operations: Readonly<Record<string, T>>) {
+    for (const [key, operation] of Object.entries(operations)) {
+      let branch = this.#root;
+      for (const token of key.split(".")) {
+        let child = branch.children.find((each) => each.token === token);
+        if (child === undefined) branch.children.push(child = { token, children: [] });
+        branch = child;
+      }
+      branch.end = { operation, nameCount: nameCountOf(key) };
+    }
   }
-  return undefined;
+
+  /** Finds the operation whose tokens begin at `start`, after the API prefix. The longest key wins. */
+  find(subject: string, start: number): Route<T> | undefined {
+    let found: Branch<T>["end"], namesStart = 0;
+    for (let branch = childAt(this.#root, subject, start); branch; branch = childAt(branch, subject, start)) {
+      start += branch.token.length + 1;
+      if (branch.end === undefined) continue;
+      found = branch.end;
+      namesStart = start;
+    }
+    if (found === undefined) return undefined;
+    const { operation, nameCount } = found;
+    const names = tokensFrom(subject, namesStart);
+    const isWellFormed = names.length >= nameCount[0] && names.length <= nameCount[1] && !names.includes("");
+    return { operation, names, isWellFormed };
+  }
 }
 
-/** Returns the offset after the first `count` tokens, or the subject's length if it has no more. */
-function endOfTokens(subject: string, count: number): number {
-  let end = -1;
-  for (let i = 0; i < count; i++) {
-    end = subject.indexOf(".", end + 1);
-    if (end < 0) return subject.length;
+function childAt<T>({ children }: Branch<T>, subject: string, start: number): Branch<T> | undefined {
+  const length = endOfToken(subject, start) - start;
+  return children.find(({ token }) => token.length === length && subject.startsWith(token, start));
+}
+
+/** `split` takes several times as long. */
+function tokensFrom(subject: string, start: number): string[] {
+  const tokens: string[] = [];
+  for (let end; start <= subject.length; start = end + 1) {
+    tokens.push(subject.slice(start, end = endOfToken(subject, start)));
   }
+  return tokens;
+}
+
+function endOfToken(subject: string, start: number): number {
+  let end = start;
+  while (end < subject.length && subject.charCodeAt(end) !== DOT) end++;
   return end;
 }
 
