@@ -2,16 +2,16 @@
  * The soak test: KV overwrites, a work queue and clients that come and go, on three nodes that the kernel limits to 128 MB
  * each. It prints every node's memory and disk use once a minute, and fails if a node exits, a reply is wrong, or a curve
  * is not level. The last third of the run is compared with the middle third: memory by its mean, and disk use by its 5th
- * percentile. Snapshots and compaction make disk use a sum of sawtooths, whose mean depends on their phases, whereas a leak
- * raises their troughs. Needs Linux and root. `STREAMING_SERVER` names another program.
+ * percentile. The Raft log and each stream are sawtooths, whose troughs a leak raises. Each has its own curve, because the
+ * troughs of their sum depend on their phases. Needs Linux and root. `STREAMING_SERVER` names another program.
  *
  *     deno task soak [minutes] [puts per second]
  */
 import { canLimitMemory } from "../support/processes/control_group.ts";
 import { Scenario } from "../support/scenario.ts";
-import { Deployment, THIS_SERVER } from "./growth/deployment.ts";
+import { Deployment, type Node, THIS_SERVER } from "./growth/deployment.ts";
 import { SoakLoad } from "./growth/soak_load.ts";
-import { sleep } from "./growth/usage.ts";
+import { diskUsage, sleep } from "./growth/usage.ts";
 
 const MEMORY_LIMIT = 128;
 const SAMPLES_PER_MINUTE = 30;
@@ -25,32 +25,44 @@ if (!Number.isInteger(minutes) || minutes < 1 || !(rate >= 1) || !canLimitMemory
   Deno.exit(2);
 }
 
-/** Returns the curves by name, in MB. */
+/** Returns a node's memory and the disk use of its parts, in MB. Every file belongs to one part. */
+function sampleOf({ memory, folder }: Node): Record<string, number> {
+  const [store, streams] = [`${folder}/store`, ["$JS.B", "$JS.Q"]];
+  const others = [...Deno.readDirSync(store)].filter(({ name }) => !streams.includes(name));
+  return {
+    "memory": memory,
+    "disk, Raft log": diskUsage(`${folder}/log`),
+    ...Object.fromEntries(streams.map((name) => [`disk, ${name}`, diskUsage(`${store}/${name}`)])),
+    "disk, other files": others.reduce((sum, { name }) => sum + diskUsage(`${store}/${name}`), 0),
+  };
+}
+
+/** Returns the curves by name. */
 async function record(servers: Deployment, load: SoakLoad): Promise<Map<string, number[]>> {
-  const [memory, disk] = [servers.nodes.map((): number[] => []), servers.nodes.map((): number[] => [])];
-  const peaks = (curves: number[][]) => curves.map((curve) => Math.max(...curve.slice(-SAMPLES_PER_MINUTE)).toFixed(0));
+  const curves = new Map<string, number[]>();
   for (let minute = 1; minute <= minutes; minute++) {
     const cpu = servers.cpu;
+    const peaks = servers.nodes.map(() => ({ memory: 0, disk: 0 }));
     for (let sample = 0; sample < SAMPLES_PER_MINUTE; sample++) {
       await sleep(60_000 / SAMPLES_PER_MINUTE);
       for (const [i, node] of servers.nodes.entries()) {
         if (!node.process.running) throw new Error(`node ${i + 1} exited with ${await node.process.exit()}`);
-        memory[i]!.push(node.memory);
-        disk[i]!.push(node.disk);
+        for (const [part, size] of Object.entries(sampleOf(node))) {
+          const name = `${part} of node ${i + 1}`;
+          curves.set(name, [...curves.get(name) ?? [], size]);
+        }
+        peaks[i] = { memory: Math.max(peaks[i]!.memory, node.memory), disk: Math.max(peaks[i]!.disk, node.disk) };
       }
     }
+    const all = (kind: "memory" | "disk") => peaks.map((peak) => peak[kind].toFixed(0)).join(" ");
+    const busy = ((servers.cpu - cpu) / 600).toFixed(0);
     console.log(
-      `minute ${minute}: memory ${peaks(memory).join(" ")} MB, disk ${peaks(disk).join(" ")} MB, ` +
-        `CPU ${
-          ((servers.cpu - cpu) / 600).toFixed(0)
-        } %; ${load.puts} puts, ${load.jobs} jobs, ${load.visitors} clients`,
+      `minute ${minute}: memory ${all("memory")} MB, disk ${all("disk")} MB, CPU ${busy} %; ` +
+        `${load.puts} puts, ${load.jobs} jobs, ${load.visitors} clients`,
     );
   }
   load.stop();
-  return new Map(servers.nodes.flatMap((_, i) => [
-    [`memory of node ${i + 1}`, memory[i]!],
-    [`disk of node ${i + 1}`, disk[i]!],
-  ]));
+  return curves;
 }
 
 function isLevel(name: string, curve: readonly number[]): boolean {
