@@ -2,8 +2,8 @@
  * Measures whole servers under load, standalone and clustered, against the Go server if it is installed: throughput of
  * 256 B messages, its ratio, and the CPU microseconds per message of all server processes together. Rows in which a
  * publisher waits for each ack also have p50 and p99 in milliseconds. Servers are restarted for each round, in turn, and
- * medians are shown. In a row marked "synced", this server fsyncs its Raft log and the Go server does not, as are their
- * defaults.
+ * medians are shown with their ranges. In a row marked "synced", this server fsyncs its Raft log and the Go server does
+ * not, as are their defaults.
  *
  *     deno run -A tests/bench/streaming_bench.ts [part of a row's name] [rounds] [messages before]
  *
@@ -12,7 +12,7 @@
  */
 import { Scenario } from "../support/scenario.ts";
 import { arrange, type Arrangement, cpuOf } from "./arrangements.ts";
-import { type Candidate, candidates, median } from "./comparison.ts";
+import { type Candidate, candidates, medianWithRange } from "./comparison.ts";
 import { client } from "./load_client.ts";
 
 const [only = "", rounds = "3", before = "100000"] = Deno.args;
@@ -95,20 +95,19 @@ async function publish(row: Row, url: string, pids: readonly number[]): Promise<
 }
 
 const measured = candidates();
-const titles = ["/s", " us", " p50", " p99"].flatMap((unit) => measured.map(({ name }) => name + unit));
-const columns = (texts: readonly string[]) => texts.map((text) => text.padStart(13)).join("");
-console.log(`${"256 B".padEnd(36)}${columns(titles)}${measured.length > 1 ? columns(["ratio"]) : ""}`);
+console.log(`256 B; ${measured.map(({ name }) => name).join(" | ")}`);
 for (const row of rows.filter(({ name }) => name.includes(only))) {
   const figures = measured.map((): Figures[] => []);
   for (let round = 0; round < Number(rounds); round++) {
     for (const [i, candidate] of measured.entries()) figures[i]!.push(await measure(candidate, row));
   }
-  const rates = figures.map((each) => median(each.map(({ perSecond }) => perSecond)));
-  const costs = figures.map((each) => median(each.map(({ cpu }) => cpu)).toFixed(1));
-  const latencies = (["p50", "p99"] as const)
-    .flatMap((key) => figures.map((each) => row.single ? median(each.map((round) => round[key])).toFixed(2) : ""));
-  const ratio = rates.length > 1 ? [(rates[0]! / rates[1]!).toFixed(2)] : [];
-  const cells = [...rates.map((rate) => rate.toFixed(0)), ...costs, ...latencies, ...ratio];
-  console.log(row.name.padEnd(36) + columns(cells));
+  const cells = (key: keyof Figures) =>
+    figures.map((each) => medianWithRange(each.map((round) => round[key]))).join(" | ");
+  const [ours = [], theirs = []] = figures;
+  const ratios = theirs.map(({ perSecond }, round) => ours[round]!.perSecond / perSecond);
+  console.log(
+    `${row.name}: ${cells("perSecond")} per second${ratios.length > 0 ? `, ratio ${medianWithRange(ratios)}` : ""}; ` +
+      `CPU ${cells("cpu")} µs${row.single ? `; p50 ${cells("p50")} ms; p99 ${cells("p99")} ms` : ""}`,
+  );
 }
 Deno.exit(0);
