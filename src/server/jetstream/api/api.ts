@@ -234,13 +234,12 @@ export class Api {
     for (const pull of pulls) this.#held.keepPull(latin1(pull.request.reply), { ...pull, operation });
   }
 
-  /** Called about once a second on a follower. Without a leader, it tells clients that JetStream is unavailable. */
+  /** Called about once a second on a follower. It ends the requests that no leader may have got. */
   maintain(leaderKnownSince: Millis | undefined): void {
     const { bus, clock } = this.#deps;
     this.#held.forgetAbandonedPulls(clock.now(), (inbox) => bus.isHeard?.(inbox) ?? true);
     for (const pull of this.#held.takeMissedPulls(leaderKnownSince, clock.now())) pull.operation.lasting?.end(pull);
-    const overdue = this.#held.overdue(clock.now());
-    if (leaderKnownSince !== undefined || overdue.length === 0) return;
+    const overdue = this.#held.overdue(clock.now(), leaderKnownSince);
     this.#held.drop(overdue);
     for (const { operation: { replyType }, request: { reply } } of overdue) {
       if (replyType === "") sendStatus(bus, reply, "503");

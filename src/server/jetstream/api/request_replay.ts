@@ -118,12 +118,26 @@ export class RequestReplay {
     if (!isRefusal) send();
   }
 
-  /** Returns, once each, the requests that a leader would have replied to by now. Called about once per second. */
-  overdue(now: Millis): readonly HeldRequest[] {
+  /**
+   * Returns, once each, the requests that a leader would have replied to by now: all while there is none, and otherwise the
+   * reads from before its process was known, which it may lack. Called about once per second.
+   */
+  overdue(now: Millis, leaderKnownSince?: Millis): readonly HeldRequest[] {
     const [after, upTo] = [this.#overdueUpTo, this.#overdueUpTo = now - Windows.noLeader];
     const overdue = this.#buffer.peek(after).map(({ tag }) => tag).filter(({ at }) => at > after && at <= upTo);
+    const missed = leaderKnownSince === undefined ? overdue : this.#readsBefore(leaderKnownSince, overdue);
     this.#buffer.maintain(now);
-    return overdue;
+    return missed;
+  }
+
+  /** The leader may have got a request after all. So no write is refused, and no shared reply subject gets a second reply. */
+  #readsBefore(time: Millis, requests: readonly HeldRequest[]): readonly HeldRequest[] {
+    const early = requests.filter(({ at, operation }) =>
+      at < time && operation.isRepeatable === true && !isWrite(operation)
+    );
+    if (early.length === 0) return early;
+    const shared = sharedReplySubjects(this.#buffer.peek(-Infinity).map(({ tag }) => tag));
+    return early.filter(({ request }) => !shared.has(latin1(request.reply)));
   }
 
   /** These requests have got an error, and are not replayed. */

@@ -81,3 +81,14 @@ Deno.test("a request that is not repeatable cancels the earlier requests for its
   }
   assert.deepEqual(times(requests.take(5).others), [2, 4]);
 });
+
+Deno.test("with a leader, only the reads from before it was known are overdue, unless their reply subject is shared", () => {
+  const requests = new RequestReplay();
+  const create = { ...repeatable, replyType: "stream_create_response" };
+  const kept = [[repeatable, 1], [once, 2], [create, 3], [repeatable, 4], [repeatable, 5], [repeatable, 4]] as const;
+  for (const [i, [operation, inbox]] of kept.entries()) {
+    const each = held(operation, 1_000 + i);
+    requests.keep({ ...each, request: { ...each.request, reply: Uint8Array.of(inbox) } });
+  }
+  assert.deepEqual([times(requests.overdue(3_999, 1_004)), times(requests.overdue(5_000, 1_004))], [[], [1_000]]);
+});
