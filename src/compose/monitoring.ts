@@ -14,6 +14,7 @@ import {
   Rates,
   type Reports,
   type Sampled,
+  STARTING,
   StartupProblems,
 } from "../server/mod.ts";
 import type { PausablePart } from "../disk_stall/mod.ts";
@@ -139,8 +140,10 @@ export class Monitoring {
   #healthz(path: string, query: URLSearchParams): Page | undefined {
     const { nats, server } = this.#lifecycle;
     const page = nats?.page(path, query);
-    if (page?.status !== 200 || server === undefined) return page;
-    const health = query.get("live") === "1" ? page : this.#healthPage(query);
+    if (page?.status !== 200) return page;
+    const isLiveness = query.get("live") === "1";
+    if (server === undefined) return isLiveness || this.#lifecycle.isStandby ? page : unavailable(STARTING, query);
+    const health = isLiveness ? page : this.#healthPage(query);
     return health.status === 200 ? assetHealthPage(query, server.jetstream) ?? health : health;
   }
 
@@ -150,9 +153,7 @@ export class Monitoring {
     const { level, text } = importing === undefined
       ? check(this.#monitored())
       : { level: "error", text: `JetStream import: ${importing}` };
-    const callback = query.get("callback");
-    if (level !== "error") return jsonPage({ status: "ok" }, callback, "");
-    return jsonPage({ status: "unavailable", error: text }, callback, "", 503);
+    return level === "error" ? unavailable(text, query) : jsonPage({ status: "ok" }, query.get("callback"), "");
   }
 
   async #metrics({ metricsPage, NATS_PAGES }: Reports, query: URLSearchParams, address: string): Promise<Page> {
@@ -232,6 +233,7 @@ export class Monitoring {
       ...(isClustered ? { role: server.journal.role, nodeId: server.journal.nodeId } : {}),
       ...(cluster === undefined ? {} : { cluster }),
       leader: server?.leader ?? "unknown",
+      isStarting: server?.isStarting ?? false,
       isUpgradePending: server?.leader === "here" && isUpgradePending(server.journal),
       now: clock.wall(),
       monotonic: clock.now(),
@@ -262,4 +264,8 @@ export class Monitoring {
       addresses: () => this.#addresses(),
     };
   }
+}
+
+function unavailable(error: string, query: URLSearchParams): Page {
+  return jsonPage({ status: "unavailable", error }, query.get("callback"), "", 503);
 }

@@ -97,6 +97,8 @@ Deno.test("streaming pages wait until the store is read", async () => {
   fixture.page("/streaming/serverz", "state").then((state) => response = state);
   await fixture.clock.advance(5_000);
   assert.equal(response, undefined);
+  const statusOf = async (query: string) => (await fixture.monitor!("/healthz", new URLSearchParams(query)))!.status;
+  assert.deepEqual([await statusOf(""), await statusOf("live=1")], [503, 200]);
   fixture.stored.resolve(undefined);
   await fixture.clock.until(() => response !== undefined, 5_000, "the reply");
   assert.equal(response, "STANDALONE");

@@ -51,6 +51,8 @@ export interface LeaderRoleDependencies {
 }
 
 export class LeaderRole implements ReplicaListener {
+  /** Whether this server has ever served clients as the leader. */
+  hasServed = false;
   readonly #deps: LeaderRoleDependencies;
 
   constructor(deps: LeaderRoleDependencies) {
@@ -95,7 +97,11 @@ export class LeaderRole implements ReplicaListener {
     if (isOver()) return router.close();
     expiry.start();
     if (clustered) log.notice("finished leader promotion actions");
-    const announce = () => isOver() || log.notice("Streaming Server is ready");
+    const announce = () => {
+      if (isOver()) return;
+      this.hasServed = true;
+      log.notice("Streaming Server is ready");
+    };
     // A standalone server still rebuilds its streams. The start does not wait for that, so that a signal can end it.
     if (clustered || this.#deps.jetstream === undefined) announce();
     else void this.#deps.jetstream.ready.then(announce);

@@ -29,6 +29,7 @@ import type { JetStream } from "./jetstream/mod.ts";
 import type { Deliverer } from "./stan/mod.ts";
 import type { Publisher, RefusalCounts } from "./publish/mod.ts";
 import type { ServerDependencies } from "./server_dependencies.ts";
+import { StartProgress } from "./start_progress.ts";
 import type { HealthMonitor } from "./health_monitor.ts";
 import { initialState, newestTimestamp, recordAccount, recoverStore, type StoreRecovery } from "./recovery/mod.ts";
 import type { Broker } from "./mqtt/mod.ts";
@@ -63,6 +64,11 @@ export class StreamingServer {
   /** What the store has of the time. */
   #storedTime: Pick<ServerInfo, "clockSteps" | "time">;
   #stopped: Promise<void> | undefined;
+  readonly #start = new StartProgress(() => ({
+    hasServed: this.#parts.leaderRole.hasServed,
+    cluster: this.journal.describe?.(),
+    isOutOfSpace: this.#parts.health.isOutOfSpace,
+  }));
 
   /**
    * Recovers the store and assembles a server, which {@link start} then runs. Rejects with StartFailed or StoreFailed.
@@ -171,6 +177,10 @@ export class StreamingServer {
     return metaRequest({ journal: this.journal, clock: this.#deps.clock, ...placement }, request);
   }
 
+  get isStarting(): boolean {
+    return !this.#start.isOver();
+  }
+
   /** The leader, as far as this server knows; `unknown` if it cannot reach the others. */
   get leader(): Leader {
     const { journal } = this;
@@ -195,13 +205,13 @@ export class StreamingServer {
     return this.#losses.texts;
   }
 
-  /** This server's health problems and disk space. */
   /** The memory budget, with the state as it is now. */
   get memory(): { readonly budget: MemoryBudget; readonly refused: number } {
     this.#parts.memory.budget.refresh();
     return this.#parts.memory;
   }
 
+  /** This server's health problems and disk space. */
   get health(): Pick<HealthMonitor, "present" | "places" | "pingHubs"> {
     return this.#parts.health;
   }
@@ -331,6 +341,7 @@ export class StreamingServer {
         this.#parts.jetstream?.maintain();
         this.mqtt?.maintain();
         this.#parts.clusterLimits?.compare();
+        this.#start.isOver();
       } catch (error) {
         this.#deps.onFatal(messageOf(error));
       }

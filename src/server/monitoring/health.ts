@@ -16,6 +16,8 @@ export interface HealthProblem extends Pick<Finding, "code" | "remedy"> {
   readonly text: string;
 }
 
+export const STARTING = "This server is starting";
+
 export function healthOf(server: Monitored): Health {
   const failure = failureOf(server);
   if (failure !== undefined) return { level: "error", text: failure.text };
@@ -28,7 +30,7 @@ export function healthOf(server: Monitored): Health {
 export function leaderHealthOf(server: Monitored): Health {
   const { cluster, problems } = server;
   if (server.leader === "unknown" && cluster === undefined && server.state !== "FT_STANDBY") {
-    return { level: "error", text: "This server is starting" };
+    return { level: "error", text: STARTING };
   }
   if (cluster !== undefined && server.leader === "elsewhere" && isCatchingUp(cluster)) {
     return { level: "error", text: "This node is catching up" };
@@ -48,7 +50,7 @@ function isCatchingUp({ node_id: id, members, applied, alarms }: NonNullable<Mon
 }
 
 /** Returns why clients are not served. */
-export function failureOf({ state, leader, cluster, problems }: Monitored): HealthProblem | undefined {
+export function failureOf({ state, leader, cluster, problems, isStarting }: Monitored): HealthProblem | undefined {
   const notServing = (text: string): HealthProblem => ({ code: "not_serving", text, remedy: kindOfAlarm(text).remedy });
   if (state === "FAILED") return notServing("This server has failed: see the last [FTL] line of its log");
   if (state === "SHUTDOWN") return notServing("This server is shutting down");
@@ -57,7 +59,8 @@ export function failureOf({ state, leader, cluster, problems }: Monitored): Heal
     return { code: "no_leader", text, remedy: "Start the stopped nodes, or repair the routes between them." };
   }
   const { failure = "" } = cluster ?? problems;
-  return failure === "" ? undefined : notServing(capitalized(failure));
+  if (failure !== "") return notServing(capitalized(failure));
+  return isStarting === true ? { code: "not_serving", text: STARTING, remedy: "Wait, and see its log." } : undefined;
 }
 
 export function warningsOf(server: Monitored): HealthProblem[] {

@@ -6,7 +6,7 @@
 import type { Awaitable } from "../../protocol/units.ts";
 
 export { clusterLines, identityLines, limitsTable, subjectLines } from "./banner.ts";
-export { healthOf, leaderHealthOf } from "./health.ts";
+export { healthOf, leaderHealthOf, STARTING } from "./health.ts";
 export type { History, Sampled } from "./history.ts";
 export { MessageTimes } from "./message_times.ts";
 export type { LimitsPage, Monitored } from "./pages.ts";

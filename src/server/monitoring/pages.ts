@@ -53,6 +53,7 @@ export interface Monitored {
   readonly isDuplicated?: boolean;
   /** Only the leader has the full state of subscriptions. */
   readonly leader: Leader;
+  readonly isStarting?: boolean;
   readonly now: Nanos;
   /** `now` on the monotonic clock. */
   readonly monotonic: Millis;
