@@ -39,6 +39,7 @@ export class PausableBus implements MessageBus {
   readonly claim?: NonNullable<MessageBus["claim"]>;
   readonly onTopology?: NonNullable<MessageBus["onTopology"]>;
   readonly onRemoteInterest?: NonNullable<MessageBus["onRemoteInterest"]>;
+  readonly onSubscribers?: NonNullable<MessageBus["onSubscribers"]>;
   readonly inAccount?: NonNullable<MessageBus["inAccount"]>;
 
   constructor(inner: MessageBus, stall: DiskStall, root?: PausableBus) {
@@ -73,6 +74,10 @@ export class PausableBus implements MessageBus {
     const watch = inner.onRemoteInterest?.bind(inner);
     if (watch !== undefined) {
       this.onRemoteInterest = (prefix, listener) => watch(prefix, (isSole) => stall.enter(() => listener(isSole)));
+    }
+    const watchSubscribers = inner.onSubscribers?.bind(inner);
+    if (watchSubscribers !== undefined) {
+      this.onSubscribers = (subject, listener) => watchSubscribers(subject, () => stall.enter(listener));
     }
     inner.onBatchEnd(() => {
       if (!stall.isOn) this.#batchEnded();

@@ -119,6 +119,12 @@ export interface MessageBus {
    */
   hasLiteralSubscriber?(subject: SubjectBytes, queue: string): boolean;
 
+  /**
+   * Calls `listener` after a turn in which {@link hasLiteralSubscriber} may have changed for this subject. Returns a function
+   * that ends the calls. Present together with {@link publishAs}.
+   */
+  onSubscribers?(subject: SubjectBytes, listener: () => void): () => void;
+
   /** Whether this is the id of the embedded server, or of one that it has a route to. */
   isMember?(serverId: string): boolean;
 

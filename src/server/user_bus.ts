@@ -51,6 +51,7 @@ const FORWARDED = [
   "requester",
   "onTopology",
   "onRemoteInterest",
+  "onSubscribers",
 ];
 
 const encoder = new TextEncoder();

@@ -7,6 +7,7 @@ import { addConsumer, client, create, headers, put } from "../memory/support.ts"
 import { watch } from "./support.ts";
 
 const DAY = 86_400e9;
+const NEW = { deliver_policy: "new" };
 
 for (const nodes of [1, 3] as const) {
   Deno.test(`${nodes} idle nodes visit no stream or consumer, and set no timer for one`, async () => {
@@ -31,6 +32,12 @@ for (const nodes of [1, 3] as const) {
         await create(nats, `N${i}`, { max_age: DAY, allow_msg_ttl: i % 2 === 1 });
         await put(nats, `N${i}.a`, i % 2 === 1 ? headers("Nats-TTL: 1h") : "");
         await addConsumer(nats, `N${i}`, "c");
+        for (const name of ["bound", "unbound"]) {
+          await addConsumer(nats, `N${i}`, name, { deliver_subject: `${name}.${i}`, inactive_threshold: DAY, ...NEW });
+        }
+        await nats.subscribe(`bound.${i}`);
+        await addConsumer(nats, `N${i}`, "pulled", { inactive_threshold: DAY, ...NEW });
+        await nats.publish(`$JS.API.CONSUMER.MSG.NEXT.N${i}.pulled`, "1", { reply: `bound.${i}` });
       }
       await site.sleep(15_000);
       const visitors = new Set<string | undefined>();
@@ -48,7 +55,8 @@ for (const nodes of [1, 3] as const) {
           watch(messages, "count", visit);
         }
       }
-      assert.ok(await idleTimers() < usual + 20, `${timers} timers, and ${usual} without streams`);
+      // All streams with message TTLs share one timer, which is set twice a second.
+      assert.ok(await idleTimers() <= usual + 20, `${timers} timers, and ${usual} without streams`);
       assert.deepEqual([...visitors], []);
     }).finally(() => {
       StreamingServer.prototype.start = start;
@@ -84,7 +92,13 @@ siteTest("a start is ready only when the recovered streams are durable and serve
   node.kill();
   node.files.onSync = (done) => void site.sleep(300).then(done);
   node.start();
+  const checks = [["/healthz", ""], ["/streaming/healthz", ""], ["/streaming/healthz", "leader=1"]] as const;
+  const health = () => Promise.all(checks.map(async ([path, query]) => (await node.page(path, query)).error ?? "ok"));
+  await site.until(() => node.server !== undefined);
+  assert.deepEqual([node.leads, ...await health()], [false, ...checks.map(() => "This server is starting")]);
+  assert.equal((await node.page("/healthz", "live=1")).status, "ok");
   await site.until(() => node.leads);
+  assert.deepEqual(await health(), ["ok", "ok", "ok"]);
   const readyAt = site.clock.now();
   nats = await client(node);
   assert.equal((await nats.api("STREAM.INFO.S")).state.messages, 1);

@@ -390,6 +390,20 @@ export class MemoryBus implements MessageBus {
     return queue === "" && this.#net.hasLiteralSubscriber(this, textOf(subject));
   }
 
+  /** Polls, because tests can replace {@link MemoryNet.reaches} at any time. */
+  onSubscribers(subject: Uint8Array, listener: () => void): Cancel {
+    let [known, pause] = [this.hasLiteralSubscriber(subject, ""), 1];
+    const poll = () => {
+      const before = known;
+      known = this.hasLiteralSubscriber(subject, "");
+      pause = known === before ? Math.min(2 * pause, 100) : 1;
+      cancel = this.#clock.wakeAt(this.#clock.now() + pause, poll);
+      if (known !== before) listener();
+    };
+    let cancel = this.#clock.wakeAt(this.#clock.now() + pause, poll);
+    return () => cancel();
+  }
+
   #lose(): void {
     this.#connected = false;
     this.#life++;

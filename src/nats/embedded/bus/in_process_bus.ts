@@ -11,6 +11,7 @@ import { admits, BusSubscription } from "./bus_subscription.ts";
 import { claim } from "./claims.ts";
 import { recipientsOf } from "./recipients.ts";
 import { copyOf, emptyInbound, isNoResponders, noRespondersAt } from "./inbound_message.ts";
+import { SubscriberWatch } from "./subscriber_watch.ts";
 import { InterestWatch } from "./interest_watch.ts";
 import { Message } from "../messages/message.ts";
 import type {
@@ -87,6 +88,7 @@ export class InProcessBus implements MessageBus, Target {
   #batchEnded: (() => void) | undefined;
   #topologyChanged: (() => void) | undefined;
   #interestWatch: InterestWatch | undefined;
+  #subscriberWatch: SubscriberWatch | undefined;
   #open = true;
   /** Whether the last published message had a recipient. */
   #heard = false;
@@ -286,6 +288,12 @@ export class InProcessBus implements MessageBus, Target {
     return this.#interestWatch.add(utf8(prefix), listener);
   }
 
+  onSubscribers(subject: Uint8Array, listener: () => void): () => void {
+    this.#subscriberWatch ??= new SubscriberWatch(this.#host.clock);
+    if (this.#open) this.#account.watchers.add(this.#subscriberWatch);
+    return this.#subscriberWatch.add(textOf(subject, 0, subject.length), listener);
+  }
+
   /** Moves the subscriptions to the host's current account, unless this is a branch, and suspends or resumes them. */
   enterAccount(): void {
     const isBranch = this.#root !== this;
@@ -296,6 +304,9 @@ export class InProcessBus implements MessageBus, Target {
     this.#account.removeAll(this.#subscriptions);
     const watch = this.#interestWatch;
     if (watch !== undefined && this.#account.remoteWatchers.delete(watch)) account.remoteWatchers.add(watch);
+    const subscribers = this.#subscriberWatch;
+    if (subscribers !== undefined && this.#account.watchers.delete(subscribers)) account.watchers.add(subscribers);
+    subscribers?.allChanged();
     this.#account = account;
     for (const subscription of this.#subscriptions) this.#register(subscription);
   }
@@ -317,6 +328,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#account.removeAll(this.#subscriptions);
     this.#subscriptions.clear();
     if (this.#interestWatch !== undefined) this.#account.remoteWatchers.delete(this.#interestWatch);
+    if (this.#subscriberWatch !== undefined) this.#account.watchers.delete(this.#subscriberWatch);
     this.#waiting.length = 0;
     this.#requests.abandon();
     if (this.#root === this) this.#host.turn.offEnd(this.#atEnd);

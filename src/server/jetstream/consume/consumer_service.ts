@@ -49,9 +49,8 @@ export interface ServiceDependencies extends PassDependencies, CommitDependencie
 const READ_RETRY: Millis = 1_000;
 /** A paused consumer follows a step of the time within this interval. */
 const PAUSE_CHECK_INTERVAL: Millis = 5_000;
-/** The bounds of the interval at which a consumer with an inactive threshold is checked for clients. */
-const ACTIVITY_CHECK_MIN: Millis = 10;
-const ACTIVITY_CHECK_MAX: Millis = 1_000;
+/** Waiting pulls are checked for their clients this often per inactive threshold, and at most at this interval. */
+const CHECKS_PER_THRESHOLD = 4, ACTIVITY_CHECK_MIN: Millis = 10;
 
 export class ConsumerService {
   readonly consumer: Consumer;
@@ -74,6 +73,8 @@ export class ConsumerService {
   #wakeAt: Millis = Infinity;
   /** The `pause_until` of the pause that the timer is set for. */
   #pausedUntil: string | undefined;
+  /** Invariant: a client counts as present until its departure is noticed, so no consumer is deleted early. */
+  #hadClients = false;
   #isClosed = false;
 
   constructor(deps: ServiceDependencies, consumer: Consumer, receivers: Receivers) {
@@ -91,6 +92,7 @@ export class ConsumerService {
 
   close(): void {
     this.#isClosed = true;
+    this.receivers.close?.();
     if (this.#wakeAt < Infinity) this.#deps.timers.cancel(this.#timerKey);
   }
 
@@ -199,36 +201,45 @@ export class ConsumerService {
     const [left, until] = [this.#pauseLeft(), this.consumer.config.pause_until];
     if (left <= 0 && until !== undefined && until === this.#pausedUntil) this.#deps.resumed(this.consumer);
     this.#pausedUntil = left > 0 ? until : undefined;
+    this.#noteClients(now);
     const resumeAt = Math.max(this.#notBefore, now + Math.min(left, PAUSE_CHECK_INTERVAL));
     const at = Math.min(this.receivers.wakeAt, this.#activityCheckAt(now), resumeAt > now ? resumeAt : Infinity);
     // A timer that fires early finds nothing to do.
     if (at >= this.#wakeAt) return;
     this.#wakeAt = at;
-    this.#deps.timers.set(this.#timerKey, at, () => this.#wake());
+    this.#deps.timers.set(this.#timerKey, at, () => {
+      this.#wakeAt = Infinity;
+      this.wake();
+    });
   }
 
-  #wake(): void {
+  /** Called by the timer, and when subscribers have changed. */
+  wake(): void {
     const now = this.#deps.clock.now();
-    this.#wakeAt = Infinity;
     this.#checkActivity(now);
     this.receivers.wake(now);
     this.#deps.schedule(this);
     this.#arm(now);
   }
 
-  /** The bus does not report that a subscriber has gone, so the service polls several times per threshold. */
+  #noteClients(now: Millis): void {
+    const { hasClients } = this.receivers;
+    if (hasClients || this.#hadClients) this.activeAt = now;
+    this.#hadClients = hasClients;
+  }
+
   #activityCheckAt(now: Millis): Millis {
     const threshold = this.#inactiveThreshold;
-    if (threshold === Infinity) return Infinity;
-    const interval = Math.max(ACTIVITY_CHECK_MIN, Math.min(threshold / 4, ACTIVITY_CHECK_MAX));
-    const expiry = this.activeAt + threshold;
-    return now - this.activeAt < interval ? Math.min(now + interval, expiry) : expiry;
+    if (!this.#hadClients) return this.activeAt + threshold;
+    if (this.receivers.reportsDepartures) return Infinity;
+    return now + Math.max(ACTIVITY_CHECK_MIN, threshold / CHECKS_PER_THRESHOLD);
   }
 
   #checkActivity(now: Millis): void {
     const threshold = this.#inactiveThreshold;
     if (threshold === Infinity) return;
-    if (this.receivers.isActive()) this.activeAt = now;
+    this.receivers.isActive();
+    this.#noteClients(now);
     if (now < this.activeAt + threshold) return;
     // A worker that has pulled a message counts as active for the whole ack wait.
     const { config, sub } = this.consumer;

@@ -190,7 +190,10 @@ export class ConsumerServices {
   #receiversOf(consumer: Consumer): Receivers {
     const { bus, nuid, clock, recorder, pinChanged } = this.#deps;
     const uniqueId = () => nuid.next();
-    if (consumer.config.deliver_subject !== undefined) return new PushReceivers(bus, consumer, uniqueId, clock.now());
+    if (consumer.config.deliver_subject !== undefined) {
+      const subscribersChanged = () => this.#services.get(consumer)?.wake();
+      return new PushReceivers({ bus, clock, consumer, uniqueId, subscribersChanged });
+    }
     return new PullReceivers({
       bus,
       consumer,

@@ -19,6 +19,8 @@ export interface PullDependencies {
 }
 
 export class PullReceivers implements Receivers {
+  /** An inbox is usually below a wildcard subscription, which the bus does not watch. */
+  readonly reportsDepartures = false;
   lastSubject: Uint8Array | undefined;
   readonly #deps: PullDependencies;
   readonly #bus: MessageBus;
@@ -114,6 +116,10 @@ export class PullReceivers implements Receivers {
     for (const { inbox } of this.#requests.takeQuiet(now)) {
       sendStatus(this.#bus, inbox, "100 Idle Heartbeat", heartbeatOf(this.#consumer));
     }
+  }
+
+  get hasClients(): boolean {
+    return this.#requests.count > 0;
   }
 
   isActive(): boolean {

@@ -1,4 +1,5 @@
 /** The subscribers of a push consumer's deliver subject. */
+import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { MILLISECOND, provenanceOf } from "../../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -7,10 +8,6 @@ import { FlowWindow } from "./flow_window.ts";
 import type { OutgoingMessage } from "./outgoing_message.ts";
 import type { Receivers } from "./receivers.ts";
 import { heartbeatOf, sendStatus } from "../statuses.ts";
-
-/** The bounds of the interval at which interest is polled. A subscriber usually appears right after its consumer. */
-const POLL_MIN: Millis = 1;
-const POLL_MAX: Millis = 100;
 
 export const FLOW_SUBJECTS = "$JS.FC.>";
 
@@ -23,27 +20,37 @@ const encoder = new TextEncoder();
 const REMOTE_MIRROR_WEIGHT = 2_048;
 const LOCAL_MIRROR_WEIGHT = 32_768;
 
+export interface PushDependencies {
+  readonly bus: MessageBus;
+  readonly clock: Pick<Clock, "now">;
+  readonly consumer: Consumer;
+  readonly uniqueId: () => string;
+  /** The deliver subject has gained or lost a subscriber. */
+  readonly subscribersChanged: () => void;
+}
+
 export class PushReceivers implements Receivers {
+  readonly reportsDepartures = true;
+  readonly #deps: PushDependencies;
   readonly #bus: MessageBus;
   readonly #consumer: Consumer;
-  readonly #uniqueId: () => string;
   #subject = "";
   #subjectBytes = new Uint8Array(0);
   #hasInterest = false;
-  #pollInterval = POLL_MIN;
+  #stopWatching: Cancel | undefined;
+  #isClosed = false;
   #window = new FlowWindow();
   /** The reply subject of the open flow-control request; empty if there is none. */
   #flowRequest = "";
   /** The consumer sequence at the last flow-control request. */
   #flowRequestedAt = -1;
-  /** When a message or a heartbeat was last sent, or interest was last polled. */
-  #sentAt: Millis;
+  /** When a message or a heartbeat was last sent, or the subscriber appeared. */
+  #sentAt: Millis = 0;
 
-  constructor(bus: MessageBus, consumer: Consumer, uniqueId: () => string, now: Millis) {
-    this.#bus = bus;
-    this.#consumer = consumer;
-    this.#uniqueId = uniqueId;
-    this.#sentAt = now;
+  constructor(deps: PushDependencies) {
+    this.#deps = deps;
+    this.#bus = deps.bus;
+    this.#consumer = deps.consumer;
   }
 
   get demand(): number {
@@ -56,6 +63,10 @@ export class PushReceivers implements Receivers {
     if (subject !== this.#subject) {
       this.#subject = subject;
       this.#subjectBytes = encoder.encode(subject);
+      this.#stopWatching?.();
+      if (!this.#isClosed) {
+        this.#stopWatching = this.#bus.onSubscribers?.(this.#subjectBytes, this.#deps.subscribersChanged);
+      }
     }
     return this.#subjectBytes;
   }
@@ -87,20 +98,16 @@ export class PushReceivers implements Receivers {
   /** Asks for acks once no more messages can follow. Without a new delivery it asks again only at the next heartbeat. */
   passEnded(isDrained: boolean): void {
     const isIdle = isDrained || ackCapacity(this.#consumer) <= 0;
-    if (isIdle && this.#hasInterest && this.#flowRequestedAt !== this.#consumer.delivered) this.#requestAcks();
+    // The pass of a paused consumer has not looked for a subscriber yet.
+    if (this.isActive() && isIdle && this.#flowRequestedAt !== this.#consumer.delivered) this.#requestAcks();
   }
 
   get wakeAt(): Millis {
-    return this.#sentAt + (this.#hasInterest ? this.#heartbeat : this.#pollInterval);
+    return this.#hasInterest ? this.#sentAt + this.#heartbeat : Infinity;
   }
 
   wake(now: Millis): void {
-    if (!this.isActive()) {
-      this.#sentAt = now;
-      this.#pollInterval = Math.min(this.#pollInterval * 2, POLL_MAX);
-      return;
-    }
-    if (now < this.#sentAt + this.#heartbeat) return;
+    if (!this.isActive() || now < this.#sentAt + this.#heartbeat) return;
     const stalled: Record<string, string> = this.#flowRequest === ""
       ? {}
       : { "Nats-Consumer-Stalled": this.#flowRequest };
@@ -117,12 +124,21 @@ export class PushReceivers implements Receivers {
     if (hasInterest && !this.#hasInterest) {
       this.#window = new FlowWindow();
       this.#flowRequest = "";
-      this.#pollInterval = POLL_MIN;
+      this.#sentAt = this.#deps.clock.now();
     }
     return this.#hasInterest = hasInterest;
   }
 
+  get hasClients(): boolean {
+    return this.#hasInterest;
+  }
+
   end(): void {}
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stopWatching?.();
+  }
 
   /** Returns whether `subject` is the reply subject of the open flow-control request. */
   flowReplied(subject: string): boolean {
@@ -141,7 +157,7 @@ export class PushReceivers implements Receivers {
 
   #requestFlowReply(): void {
     const { name, sub } = this.#consumer;
-    this.#flowRequest = `$JS.FC.${sub.channel.stream.config.name}.${name}.${this.#uniqueId()}`;
+    this.#flowRequest = `$JS.FC.${sub.channel.stream.config.name}.${name}.${this.#deps.uniqueId()}`;
     this.#sendStatus("100 FlowControl Request", {}, encoder.encode(this.#flowRequest));
   }
 

@@ -17,6 +17,12 @@ export interface Receivers extends Audience {
   wake(now: Millis): void;
   /** Whether a client is waiting for messages. */
   isActive(): boolean;
+  /** What {@link isActive} would return unless a client has left unnoticed. It costs no lookup. */
+  readonly hasClients: boolean;
+  /** Whether a client's departure wakes the service. Otherwise that has to ask. */
+  readonly reportsDepartures: boolean;
+  /** The service has ended. */
+  close?(): void;
   /** The consumer was deleted, or the server shuts down. */
   end(reason: "deleted" | "shutdown"): void;
 }
