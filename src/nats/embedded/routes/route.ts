@@ -25,6 +25,8 @@ import { yieldToInput } from "../../../ports/time_slices.ts";
 
 const PINGS = { first: 1_000, longestInterval: 30_000, roundTripAge: 0 } satisfies Record<string, Millis>;
 const PROBE_TIMEOUT: Millis = 500, PROBE_TIMEOUT_MAX: Millis = 2_000;
+/** A working route has a probe or its reply in each direction well within this time. */
+const SILENCE_MAX: Millis = 2 * PROBE_TIMEOUT_MAX;
 /** The pending bytes at which a route is closed. It is then dialed again, and all interest is sent again. */
 const MAX_PENDING = 512 * 1024 * 1024;
 
@@ -109,6 +111,11 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
 
   get port(): number {
     return this.connection.remote.port;
+  }
+
+  /** Whether the probes have stopped arriving. Only a resumable route has them. */
+  get isInterrupted(): boolean {
+    return this.stream.isResumable && this.stream.silence > SILENCE_MAX;
   }
 
   get pendingBytes(): number {

@@ -10,6 +10,7 @@ import { ProcessClock, VirtualClock } from "../../../../tests/support/virtual/vi
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type NatsServer, startNatsServer } from "../mod.ts";
+import type { Route } from "./route.ts";
 import { DEFAULT_NATS_LIMITS } from "../../../../tests/support/nats/default_limits.ts";
 import "../../../../tests/support/virtual/preloaded.ts";
 
@@ -131,6 +132,45 @@ Deno.test("servers that discover each other during an outage connect soon after 
     mesh.cut.clear();
     mesh.pass(20_000);
     assert.deepEqual([a, b, c].map(({ peers }) => peers), ["bc", "ac", "ab"]);
+  });
+  mesh.end();
+});
+
+Deno.test("a server that has closed its route during an outage gets a new one soon after it", async () => {
+  const mesh = new Mesh(1);
+  await inMacrotask(() => {
+    const a = mesh.start("a");
+    const b = mesh.start("b", a);
+    mesh.pass(1_000);
+    mesh.cut.add("a>b").add("b>a");
+    mesh.pass(10_000);
+    for (const route of b.server.routes.list()) (route as Route).close("Slow Consumer (Write Deadline)");
+    // The next retransmission on the old connection is 20 s away.
+    mesh.pass(20_000);
+    assert.deepEqual([a.peers, b.peers], ["b", ""]);
+    mesh.cut.clear();
+    mesh.pass(2_000);
+    a.tell(b, 0);
+    b.tell(a, 0);
+    mesh.pass(10);
+    assert.deepEqual([a.heard, b.heard].map(numbersOf), [[0], [0]]);
+  });
+  mesh.end();
+});
+
+Deno.test("a second connection of a server does not replace its quiet route", async () => {
+  const mesh = new Mesh(1);
+  await inMacrotask(() => {
+    const a = mesh.start("a");
+    const b = mesh.start("b", a);
+    mesh.pass(20_000);
+    const [peer] = a.server.routes.list();
+    const lines = `CONNECT {"cluster":"c"}\r\nINFO ${JSON.stringify({ server_id: peer?.remoteId })}\r\n`;
+    void mesh.net.process("b", b.clock).dial({ host: a.server.address.host, port: 6222 })
+      .then((connection) => connection.write(bytes(lines)));
+    mesh.pass(100);
+    assert.equal(a.log.count(/Duplicate Route/), 1);
+    assert.equal(a.server.routes.list()[0], peer);
   });
   mesh.end();
 });

@@ -43,7 +43,8 @@ export class RouteStream implements Connection {
   #busy: Connection | undefined;
   /** Set while reading is suspended. Resolves when it continues. */
   #held: PromiseWithResolvers<void> | undefined;
-  #isReading = false;
+  /** When the pending read began. */
+  #readingSince: Millis | undefined;
   /** The bytes that were already read from a new connection. */
   #ahead = nothing;
   /** Whether the peer can resume; `undefined` until its INFO has arrived. */
@@ -83,16 +84,21 @@ export class RouteStream implements Connection {
 
   /** Whether all bytes that have arrived were read. */
   get isWaiting(): boolean {
-    return this.#isReading;
+    return this.#readingSince !== undefined;
+  }
+
+  /** For how long this side has waited for bytes. */
+  get silence(): Millis {
+    return this.#readingSince === undefined ? 0 : this.#clock.now() - this.#readingSince;
   }
 
   async read(into: Uint8Array): Promise<number> {
     for (;;) {
       if (this.#ahead.length > 0) return this.#arrived(this.#takeAhead(into));
       const connection = this.#connection;
-      this.#isReading = true;
+      this.#readingSince = this.#clock.now();
       const result = await connection.read(into).catch((error: unknown) => ({ error }));
-      this.#isReading = false;
+      this.#readingSince = undefined;
       while (this.#held !== undefined) await this.#held.promise;
       // Bytes that were not counted arrive again on the new connection.
       if (connection !== this.#connection) continue;

@@ -304,6 +304,8 @@ export class Routes implements RouteMesh, RouteTable {
    * the one that the smaller id has dialed.
    */
   #replaces(session: Route, present: Route): boolean {
+    // The peer has closed the route during an outage, which TCP reports only after its retransmission backoff.
+    if (!session.didSolicit && present.isInterrupted) return true;
     const crossed = session.didSolicit !== present.didSolicit &&
       this.#host.clock.now() - present.registeredAt < CROSSED_DIALS_WINDOW;
     if (!crossed || !session.peer!.sameKind) return false;
