@@ -136,3 +136,26 @@ distantTest(
     assert.equal(leader.log.count(/MQTT: recovering/), 1);
   },
 );
+
+distantTest("after an outage, a CONNECT with a will shares the new leader's first commit", async (site) => {
+  const device = { ...PERSISTENT, will: { topic: "will", payload: "gone", qos: 1 } };
+  await Promise.all(site.nodes.map((node) => node.connect(node.name, device)));
+  for (const node of site.nodes) site.isolate(node);
+  await site.sleep(25_000);
+  const elected = Promise.withResolvers<Millis>();
+  for (const { log } of site.nodes) {
+    log.onLine = (line) => /became leader/.test(line) && elected.resolve(site.clock.now());
+  }
+  const times = Promise.all(site.nodes.map(async (node) => {
+    const wire = await node.connect(node.name, device);
+    const connack = site.clock.now() - await elected.promise;
+    return { node, connack, ack: await timeOf(site, wire.publish("t", "x")) };
+  }));
+  site.cut.clear();
+  for (const { node, connack, ack } of await times) {
+    // A follower's CONNECT travels during the leader's first round trip. An ack waits for its commit and one other.
+    const [connackTrips, ackTrips] = node === site.leader ? [2, 2] : [2.5, 3];
+    assert.ok(connack <= connackTrips * ROUND_TRIP + MARGIN, `CONNACK on ${node.name} after ${connack} ms`);
+    assert.ok(ack <= ackTrips * ROUND_TRIP + MARGIN, `ack on ${node.name} after ${ack} ms`);
+  }
+});

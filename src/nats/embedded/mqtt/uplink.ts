@@ -106,14 +106,16 @@ export class Uplink {
     if (current !== undefined && term <= current.term && !this.#isSuspect) return;
     this.#drop();
     this.#linkSilentTicks = 0;
+    const isNewTerm = term > this.#highestTerm;
     // Once per term, so that links that never work do not keep a client from trying another node.
-    if (term > this.#highestTerm) { for (const attachment of this.attachments.values()) attachment.brokerChanged(); }
+    if (isNewTerm) { for (const attachment of this.attachments.values()) attachment.brokerChanged(); }
     this.#highestTerm = Math.max(this.#highestTerm, term);
     this.#current = typeof broker === "string" ? this.#openRemote(broker, term) : this.#openLocal(broker);
     this.send({ kind: "hello", ...this.#identity, attempt: ++this.#attempts });
-    // After a partition, the first beacons may be those of a broker that has stopped. Wills wait for its first reply.
+    // After a partition, beacons of a known term may be those of a broker that has stopped. Wills wait for its reply.
+    const holdsWills = typeof broker === "string" && !isNewTerm;
     for (const attachment of [...this.attachments.values()]) {
-      if (typeof broker !== "string" || !attachment.hasUnsentWill) attachment.attach();
+      if (!holdsWills || !attachment.hasUnsentWill) attachment.attach();
     }
     this.send({ kind: "attached" });
   }

@@ -4,7 +4,7 @@ import { type FrameHandler, type NodeChannel, TICK } from "./node_channel.ts";
 import { type Attachment, Uplink } from "./uplink.ts";
 
 /** Returns a node with one connection that has heard no broker for a long time. No broker replies to it. */
-function strandedNode() {
+function strandedNode(hasUnsentWill = false) {
   const handlers: FrameHandler[] = [];
   const events: string[] = [];
   const channel = {
@@ -18,7 +18,8 @@ function strandedNode() {
   };
   pass(2 * NODE_TIMEOUT);
   const connection = {
-    attach() {},
+    hasUnsentWill,
+    attach: () => hasUnsentWill && events.push("will"),
     brokerChanged: () => events.push("changed"),
     stranded: () => events.push("stranded"),
   };
@@ -52,4 +53,14 @@ Deno.test("the waits of requests begin again once per term, and not with each li
     return taken().includes("changed");
   });
   assert.deepEqual(changes, [true, false, false, false, true]);
+});
+
+Deno.test("a will is sent at once to the broker of a new term, but not to one that may have stopped", () => {
+  const { pass, beacon, taken } = strandedNode(true);
+  const sent = [2, 2, 1, 3].map((term) => {
+    beacon(`broker ${term}`, term);
+    pass(2_000);
+    return taken().includes("will");
+  });
+  assert.deepEqual(sent, [true, false, false, true]);
 });
