@@ -105,7 +105,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
     },
     (error: unknown) => ended.resolve(failedToStart(error, log)),
   );
-  const stopReturning = [returnIdleMemory(), keepWithin(memoryLimit())];
+  const stopReturning = [returnIdleMemory(options.streaming.cluster.clustered), keepWithin(memoryLimit())];
   const code = await ended.promise;
   if (code !== ExitCode.failed) log.streaming.notice("Shutting down.");
   const tellsOfNats = code !== ExitCode.failed && running !== undefined && options.streaming.natsServer === "";

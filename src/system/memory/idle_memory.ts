@@ -23,8 +23,16 @@ const TRIM_INTERVAL = 30;
 const FREEING = 100;
 const MARKING_TRIGGER_BYTES = 130 * 1024 * 1024;
 
+/**
+ * On a share of one core, V8's last resort stops the process for a second or two. A cluster would lose its leader, and
+ * is most likely to be idle just before an outage ends.
+ */
+export function idleCollectionOf(isClustered: boolean, cores: number): Collection {
+  return isClustered && cores <= 1 ? "regular" : "last-resort";
+}
+
 /** Runs until the returned function is called. Each collection takes some tens of milliseconds. */
-export function returnIdleMemory(): () => void {
+export function returnIdleMemory(isClustered: boolean): () => void {
   const plan = new ReturnPlan();
   let before = 0;
   const timer = setInterval(async () => {
@@ -32,7 +40,7 @@ export function returnIdleMemory(): () => void {
     const held = ownMemory();
     const due = plan.due(used - before, held);
     if (due === "everything") {
-      await returnMemory("last-resort");
+      await returnMemory(idleCollectionOf(isClustered, navigator.hardwareConcurrency));
       plan.returned(held, ownMemory());
     } else if (due === "freed") trim();
     else if (due === "young") await collect({ type: "minor" });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "../../../tests/support/deadline.ts";
 import { testInOwnProcess } from "../../../tests/support/own_process.ts";
-import { returnMemory, ReturnPlan } from "./idle_memory.ts";
+import { idleCollectionOf, returnMemory, ReturnPlan } from "./idle_memory.ts";
 
 /** Returns the memory that the kernel cannot reclaim from this process, in MB. */
 function privateMemory(): number {
@@ -54,4 +54,10 @@ Deno.test("memory is returned when the server is idle and has grown, and periodi
   held = 90;
   assert.equal(run(20, 30), "yxyyyyyxyyyyyyyyyyyxyyyyyyyyyy", "what is needed is looked through ever more rarely");
   assert.equal(run(9_000, 65), `${"-".repeat(29)}f${"-".repeat(29)}f-----`, "in work that does not end");
+});
+
+Deno.test("an idle cluster node with at most one core avoids the longest pause", () => {
+  assert.equal(idleCollectionOf(true, 1), "regular");
+  assert.equal(idleCollectionOf(true, 2), "last-resort");
+  assert.equal(idleCollectionOf(false, 1), "last-resort");
 });
