@@ -30,12 +30,18 @@ async function resume(site: EdgeSite, client: Traffic, event: string): Promise<s
   return `${name} ${connack ?? "-"}/${firstAck}/${waited()}${pauses}`;
 }
 
+function promotionsOf({ fixture }: EdgeSite): number {
+  return fixture.servers.flatMap(({ lines }) => lines).filter((line) => /finished leader promotion/.test(line)).length;
+}
+
 /** Waits for a leader, and then for each client. */
 async function allResume(site: EdgeSite, clients: readonly Traffic[], event: string): Promise<void> {
   const began = performance.now();
   const election = `${await site.leader()} leads after ${seconds(performance.now() - began)} s`;
+  const promotions = promotionsOf(site);
   const waits = await Promise.all(clients.map((client) => resume(site, client, event)));
-  console.log(`${event}: ${election}; seconds to CONNACK/the first ack/a new delivery: ${waits.join(", ")}`);
+  const again = promotionsOf(site) > promotions ? ", AND IS REPLACED before all clients have resumed" : "";
+  console.log(`${event}: ${election}${again}; seconds to CONNACK/the first ack/a new delivery: ${waits.join(", ")}`);
 }
 
 networkScenario(
@@ -85,10 +91,9 @@ networkScenario(
         `the delivery of all that ${name} has published`,
       );
     }));
-    const elections = fixture.servers.flatMap(({ lines }) => lines).filter((line) =>
-      /finished leader promotion/.test(line)
+    console.log(
+      `${clients.reduce((sum, { acked }) => sum + acked.size, 0)} acknowledged, ${promotionsOf(site)} leaders`,
     );
-    console.log(`${clients.reduce((sum, { acked }) => sum + acked.size, 0)} acknowledged, ${elections.length} leaders`);
   },
   { ignore: !canMakeEdgeSite },
 );
