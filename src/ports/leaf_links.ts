@@ -43,8 +43,8 @@ export interface LeafDrops {
 export interface LeafDrop {
   /** The peer's server name. */
   readonly name: string;
-  /** This server's `max_pending`, or the peer's `max_payload`. */
-  readonly limit: "max_pending" | "max_payload";
+  /** This server's `max_pending` or memory, or the peer's `max_payload`. */
+  readonly limit: "max_pending" | "memory" | "max_payload";
   /** Monotonic time. */
   readonly at: Millis;
 }

@@ -231,10 +231,13 @@ export interface Audience {
   readonly nextSubject: SubjectBytes | undefined;
   /** Every subject that can take messages. Absent if there is only one. */
   subjects?(): readonly SubjectBytes[];
+  readonly isSingleReply?: true;
 }
 
 /** The audience of a single reply. It waits only for room, or a slow client's requests would pile up in the API. */
-export const ANY_RECEIVER: Audience = { nextSubject: undefined };
+export function singleReply(subject: SubjectBytes): Audience {
+  return { nextSubject: subject, isSingleReply: true };
+}
 
 /** Calls `read` through {@link MessageBus.paced}, or at once if the bus lacks that. */
 export function readPaced<T>(

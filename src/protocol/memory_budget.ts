@@ -11,7 +11,7 @@ const MB = 1024 * 1024;
 /** The runtime, the code, the young generation and the buffers of a fixed size. A node also has the Raft log's. */
 const STANDALONE_BASE = 56 * MB, NODE_BASE = 72 * MB;
 /** A smaller server collects garbage sooner, and so still has this much beyond its base. */
-const POOL_MIN = 16 * MB;
+export const POOL_MIN = 16 * MB;
 /** What the budget leaves of the pool for buffers and garbage: these bytes, within these shares. */
 const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
 /** The share of the buffers for messages that mirrors and sources have yet to store. */

@@ -229,9 +229,11 @@ function remoteText({ name, account, error }: LeafRemoteState): string[] {
 
 function dropText({ drops: { last } }: LeafLinks, now: Millis): string[] {
   if (last === undefined || now - last.at >= DROP_WARNING_DURATION) return [];
-  const reason = last.limit === "max_pending"
-    ? "the link is too slow, and max_pending is reached"
-    : "they exceed that server's max_payload";
+  const reason = {
+    max_pending: "the link is too slow, and max_pending is reached",
+    memory: "the link is too slow, and this server has no memory for more output",
+    max_payload: "they exceed that server's max_payload",
+  }[last.limit];
   return [`the leaf connection with ${JSON.stringify(last.name)} has dropped messages: ${reason}`];
 }
 

@@ -13,11 +13,11 @@ import { type ClusterView, initialCluster } from "./cluster_view.ts";
 import { Delivery } from "./delivery/mod.ts";
 import { type EmbeddedNatsOptions, type Limits, limitsOf } from "./embedded_nats_options.ts";
 import { newServerId } from "./identity.ts";
-import { Slabs, Turn } from "./output/mod.ts";
+import { PeerOutput, Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
 import { CloseQueue, FrameMemory, InputBuffers, type SessionHost } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
-import { MemoryBudget } from "../../protocol/memory_budget.ts";
+import { MemoryBudget, POOL_MIN } from "../../protocol/memory_budget.ts";
 
 /** The memory of a TLS handshake in progress. */
 const HANDSHAKE_BYTES = 48 * 1024;
@@ -68,6 +68,7 @@ export abstract class ServerComponent {
   readonly accountMemory: number;
   /** The bytes of output that may wait for all clients together. */
   readonly outputMemory: number;
+  readonly peerOutput: PeerOutput;
   readonly totals: Totals;
   protected readonly shared: SharedState;
 
@@ -99,6 +100,8 @@ export abstract class ServerComponent {
     this.accountMemory = accountMemory(usage);
     this.handshakes = other?.handshakes ?? { count: 0, limit: Math.floor(this.accountMemory / HANDSHAKE_BYTES) };
     this.outputMemory = outputMemory(usage);
+    this.peerOutput = other?.peerOutput ??
+      new PeerOutput(() => this.memory.bufferShare * Math.max(this.outputMemory, POOL_MIN));
     this.totals = other?.totals ?? new Totals();
     this.shared = other?.shared ?? {
       ...{ options, cluster: initialCluster(options.cluster), lameDuckMode: false },

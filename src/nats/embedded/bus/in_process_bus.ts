@@ -9,7 +9,7 @@ import type { BusHost, BusPlacement, Suspension } from "./bus_host.ts";
 import { BusRequests } from "./bus_requests.ts";
 import { admits, BusSubscription } from "./bus_subscription.ts";
 import { claim } from "./claims.ts";
-import { recipientsOf } from "./recipients.ts";
+import { peersOf, recipientsOf } from "./recipients.ts";
 import { copyOf, emptyInbound, isNoResponders, noRespondersAt } from "./inbound_message.ts";
 import { SubscriberWatch } from "./subscriber_watch.ts";
 import { InterestWatch } from "./interest_watch.ts";
@@ -249,7 +249,11 @@ export class InProcessBus implements MessageBus, Target {
 
   paced<T>(audience: Audience, read: (maxBytes: number) => Awaitable<T>): Awaitable<T> {
     const reads = this.#host.storedReads?.();
-    return reads === undefined ? read(Infinity) : reads.run(recipientsOf(audience, this.#account), read);
+    if (reads === undefined) return read(Infinity);
+    const recipients = audience.isSingleReply
+      ? peersOf(audience, this.#account, reads.repliesWaitForPeers)
+      : recipientsOf(audience, this.#account);
+    return reads.run(recipients, read);
   }
 
   /** Only a client is held back. A connection to another server carries the messages of many. */

@@ -8,6 +8,16 @@ export function recipientsOf(audience: Audience, account: Account): Recipients {
   return { next, all: () => audience.subjects?.().flatMap((subject) => outboxesOf(subject, account)) ?? next() };
 }
 
+/** Returns the connections to other servers that a single reply waits for while `mustWait`. They would have to drop it. */
+export function peersOf({ nextSubject: subject }: Audience, account: Account, mustWait: () => boolean): Recipients {
+  const all = (): Outbox[] => {
+    if (subject === undefined || !mustWait()) return [];
+    return account.cache.find(subject, 0, subject.length).remotes
+      .flatMap(({ route }) => hasOutbox(route) ? [route.outbox] : []);
+  };
+  return { next: all, all };
+}
+
 /** Any member of a queue group may get the next message. */
 function outboxesOf(subject: Uint8Array, account: Account): Outbox[] {
   const matches = account.cache.find(subject, 0, subject.length);

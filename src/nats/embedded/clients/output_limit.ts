@@ -26,6 +26,7 @@ const POLL_INTERVAL: Millis = 10;
 type Host = Pick<
   ClientHost,
   | "outputMemory"
+  | "peerOutput"
   | "limits"
   | "memory"
   | "slabs"
@@ -61,9 +62,15 @@ export class OutputLimit {
     return this.#limitWith(Math.min(limits.maxPending, POOL_SHARE * memory.pool));
   }
 
+  get arePeersCrowded(): boolean {
+    return this.#server.peerOutput.isCrowded;
+  }
+
+  /** The output for other servers takes up to half of it. */
   #limitWith(least: number): number {
-    const { outputMemory, memory } = this.#server;
-    return Math.floor(memory.bufferShare * Math.max(outputMemory, least));
+    const { outputMemory, memory, peerOutput } = this.#server;
+    const whole = memory.bufferShare * Math.max(outputMemory, least);
+    return Math.floor(Math.max(whole / 2, whole - peerOutput.bytes));
   }
 
   /** Called before output is added. It may close any client. */

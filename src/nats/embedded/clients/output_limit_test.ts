@@ -50,6 +50,7 @@ class Reader {
 class Server {
   readonly clock = new VirtualClock();
   readonly slabs = new Slabs();
+  readonly peerOutput = { bytes: 0 };
   readonly sessions = new Map<number, Reader>();
   memory = new MemoryBudget();
   outputMemory = LIMIT;
@@ -197,4 +198,10 @@ Deno.test("with and without sharing, each client gets its bytes in order, and al
     }
     assert.equal(server.slabs.payloads.bytes, 0, `seed ${seed}`);
   }
+});
+
+Deno.test("the output for other servers takes up to half of the limit", () => {
+  const { peerOutput, output } = new Server();
+  const limits = [0, LIMIT / 4, LIMIT].map((bytes) => (peerOutput.bytes = bytes, output.limit));
+  assert.deepEqual(limits, [LIMIT, 3 * LIMIT / 4, LIMIT / 2]);
 });

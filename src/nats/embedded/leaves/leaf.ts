@@ -103,6 +103,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   #rights = LeafRights.ALL;
   /** The messages dropped since the line last kept up. */
   #leftOut = 0;
+  /** The pending bytes when the first of them was dropped. */
+  #fullAt = 0;
 
   constructor(link: LeafLink, server: LeafHost, board: LeafRegistry, compression: LeafCompression) {
     const kind = { verbs: leafVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: LEAF_BUFFERS, pings: PINGS };
@@ -209,6 +211,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     const serverLimit = relation === "hub" ? Infinity : this.server.limits.maxPayload;
     this.#maxPayload = Math.min(serverLimit, settings.userLimits?.maxPayload ?? Infinity);
     this.parser.limits = { maxPayload: largestReply(this.#maxPayload), maxControlLine: MAX_CONTROL_LINE };
+    this.outbox.countIn(this.server.peerOutput);
     account.count(1, 1);
     account.watchers.add(this.#told);
     this.board.joined(this);
@@ -268,19 +271,22 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
   }
 
   /**
-   * Messages that exceed the pending limit are dropped. The log reports when that begins, and their number when it
+   * Messages that exceed the pending limit or the memory are dropped. The log reports when that begins, and their number when it
    * ends.
    */
   #fits({ size }: Message, maxPending: number): boolean {
     const { pending } = this.outbox;
-    const isFull = pending + size > maxPending;
+    const isAtLimit = pending + size > maxPending;
+    const isFull = isAtLimit || !this.server.peerOutput.admits(this.outbox, size);
     if (isFull && this.#leftOut++ === 0) {
-      this.server.log.warn(`${this} - Slow Consumer Detected: messages are left out while ${maxPending} bytes wait`);
-    } else if (this.#leftOut > 0 && pending < maxPending / 2) {
+      this.#fullAt = isAtLimit ? maxPending : pending;
+      const cause = isAtLimit ? `${maxPending} bytes wait` : "the memory for output to other servers is full";
+      this.server.log.warn(`${this} - Slow Consumer Detected: messages are left out while ${cause}`);
+    } else if (!isFull && this.#leftOut > 0 && pending <= this.#fullAt / 2) {
       this.server.log.warn(`${this} - ${this.#leftOut} messages were left out, as the line was too slow`);
       this.#leftOut = 0;
     }
-    if (isFull) this.board.dropped(this, "max_pending");
+    if (isFull) this.board.dropped(this, isAtLimit ? "max_pending" : "memory");
     return !isFull;
   }
 

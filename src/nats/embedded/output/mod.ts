@@ -6,6 +6,7 @@
 export { caughtUp, type Consumer, isFarBehind, readyInTime, slowDown } from "./backpressure.ts";
 export { drain } from "./drain.ts";
 export { Outbox, STALLED } from "./outbox.ts";
+export { PeerOutput } from "./peer_output.ts";
 export { Slabs } from "./slabs.ts";
 export { type Recipients, StoredReads } from "./stored_reads.ts";
 export { Turn } from "./turn.ts";

@@ -23,6 +23,8 @@ export const STALLED: Millis = 2_000;
 interface Full {
   readonly slab: Uint8Array;
   readonly length: number;
+  /** The unused end of a buffer that the next frame did not fit into. */
+  readonly slack?: number;
   /** Set if the bytes are a shared payload, with how many of them are written or being written. */
   readonly shared?: { readonly payload: SharedPayload; taken: number } | undefined;
 }
@@ -30,6 +32,11 @@ interface Full {
 export interface OutboxOwner {
   /** Called once if a write fails. All later output is discarded. */
   writeFailed(error: unknown): void;
+}
+
+/** The sum of the memory of several outboxes, which they keep up to date. */
+export interface OutputTotal {
+  bytes: number;
 }
 
 export class Outbox {
@@ -57,6 +64,10 @@ export class Outbox {
   #full: Full[] = [];
   /** The part of {@link queued} that is shared with other outboxes, less this one's references. */
   #sharedBytes = 0;
+  #slack = 0;
+  #total: OutputTotal | undefined;
+  /** This outbox's part of the total. */
+  #counted = 0;
   /** The shared payload that is being written. */
   #sharing: Full["shared"];
   #writing = false;
@@ -77,7 +88,20 @@ export class Outbox {
 
   /** The memory that only this outbox holds. */
   get memory(): number {
-    return this.queued - this.#sharedBytes + this.buffer.length;
+    return this.queued - this.#sharedBytes + this.#slack + this.buffer.length;
+  }
+
+  /** Counts this outbox's {@link memory} in `total`, until it closes. */
+  countIn(total: OutputTotal): void {
+    this.#total = total;
+    this.#count();
+  }
+
+  #count(): void {
+    if (this.#total === undefined) return;
+    const memory = this.#closed ? 0 : this.memory;
+    this.#total.bytes += memory - this.#counted;
+    this.#counted = memory;
   }
 
   /** How long the write in flight has taken; 0 if there is none. */
@@ -116,7 +140,9 @@ export class Outbox {
 
   /** Reserves `size` bytes at {@link length}. */
   reserve(size: number): void {
-    if (this.length + size > this.buffer.length) this.#enlarge(size);
+    if (this.length + size <= this.buffer.length) return;
+    this.#enlarge(size);
+    this.#count();
   }
 
   write(bytes: Uint8Array): void {
@@ -151,18 +177,21 @@ export class Outbox {
       if (shared !== undefined) this.#slabs.payloads.release(shared.payload);
     }
     this.#sharing = undefined;
-    this.#sharedBytes = 0;
+    this.#sharedBytes = this.#slack = 0;
     this.#full = [];
     this.length = 0;
     this.queued = 0;
     this.buffer = empty;
+    this.#count();
     this.#wakeAll();
   }
 
   #enlarge(size: number): void {
     const small = this.buffer.length < LARGE_SLAB && this.length + size <= LARGE_SLAB;
     if (this.length > 0 && !small) {
-      this.#full.push({ slab: this.buffer, length: this.length });
+      const slack = this.buffer.length - this.length;
+      this.#full.push({ slab: this.buffer, length: this.length, slack });
+      this.#slack += slack;
       this.queued += this.length;
       this.length = 0;
       this.buffer = this.#slabs.take(Math.max(size, LARGE_SLAB));
@@ -178,7 +207,7 @@ export class Outbox {
     this.#writing = true;
     try {
       while (!this.#closed && this.pending > 0) {
-        const { slab, length, shared } = this.#next();
+        const { slab, length, slack = 0, shared } = this.#next();
         this.writingSince = this.#clock.now();
         if (this.hasMessages) this.messagesSentAt = this.writingSince;
         this.hasMessages = false;
@@ -190,9 +219,11 @@ export class Outbox {
         }
         if (this.#closed) break;
         this.queued -= length;
+        this.#slack -= slack;
         this.written += length;
         if (shared === undefined) this.#slabs.give(slab);
         else this.#wroteShared(shared, length);
+        this.#count();
         if (this.#waiters.length > 0) this.#wakeAll();
       }
     } finally {

@@ -16,12 +16,16 @@ const PORTION_MIN = 16 * 1024;
 const IN_FLIGHT = 1 / 4;
 /** While reads wait for a receiver, it may stall, or others may ask for the same messages. */
 const RECHECK_INTERVAL: Millis = 100;
+/** Each waiting reply takes memory, and one of the API's places for requests in flight. */
+const WAITING_REPLIES_MAX = 2_000;
 
 export interface OutputRoom {
   /** The bytes that may wait for all clients together. */
   readonly limit: number;
   /** Returns a promise while no stored message should be read. */
   crowded(): Promise<void> | undefined;
+  /** Whether much output waits for other servers. */
+  readonly arePeersCrowded: boolean;
 }
 
 /** The connections that the messages of a read go to. */
@@ -81,6 +85,8 @@ export class StoredReads {
       this.#enqueue([{ recipients, start }]);
     });
   }
+
+  readonly repliesWaitForPeers = (): boolean => this.#room.arePeersCrowded && this.#waiting <= WAITING_REPLIES_MAX;
 
   get #portion(): number {
     const readers = Math.max(READERS_MIN, this.#waiting);

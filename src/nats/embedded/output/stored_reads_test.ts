@@ -12,7 +12,9 @@ async function setUp() {
   const clock = new VirtualClock();
   await clock.advance(1);
   let pause: PromiseWithResolvers<void> | undefined;
-  const reads = new StoredReads({ limit: LIMIT, crowded: () => pause?.promise }, clock, { maxPayload: 400_000 });
+  const reads = new StoredReads({ limit: LIMIT, crowded: () => pause?.promise, arePeersCrowded: true }, clock, {
+    maxPayload: 400_000,
+  });
   const started: string[] = [];
   return {
     clock,

@@ -80,6 +80,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     const kind = { verbs: routeVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: ROUTE_BUFFERS, pings: PINGS };
     const stream = new RouteStream(connection, server, (received) => this.write(receivedLine(received)));
     super(server.nextConnectionId(), stream, server, kind);
+    this.outbox.countIn(server.peerOutput);
     this.mesh = mesh;
     this.stream = stream;
     this.repliedAt = server.clock.now();
@@ -248,8 +249,9 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
   send(account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
     if (message.headerSize > 0 && !isTraced) message = untraced(message);
     if (this.closed || !this.permits(message)) return false;
-    if (this.outbox.pending > MAX_PENDING) {
-      this.server.log.warn(`${this} - Slow Consumer Detected: MaxPending of ${MAX_PENDING} Exceeded`);
+    const overflow = this.#overflowBy(message);
+    if (overflow !== undefined) {
+      this.server.log.warn(`${this} - Slow Consumer Detected: ${overflow}`);
       this.close("Slow Consumer (Pending Bytes)");
       return false;
     }
@@ -265,6 +267,15 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     if (!this.outbox.dirty) this.server.turn.mark(this.outbox);
     slowDown(this, message, this.server.limits.maxPending);
     return true;
+  }
+
+  /** A route cannot skip a message. Unless it is stalled or far behind, it goes on although others have taken the memory. */
+  #overflowBy({ size }: Message): string | undefined {
+    const { outbox, server: { peerOutput, clock, limits } } = this;
+    if (outbox.pending > MAX_PENDING) return `MaxPending of ${MAX_PENDING} Exceeded`;
+    if (peerOutput.admits(outbox, size)) return undefined;
+    const isSlow = outbox.isStalled(clock.now()) || outbox.memory > limits.maxPending / 2;
+    return isSlow ? `${outbox.pending} bytes wait, and the memory for output to other servers is full` : undefined;
   }
 
   override refuse(): void {

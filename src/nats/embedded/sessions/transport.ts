@@ -8,7 +8,16 @@ import type { Log } from "../../../ports/log.ts";
 import { type Connection, NetworkFailed } from "../../../ports/network.ts";
 import type { Millis, Nanos } from "../../../protocol/units.ts";
 import type { Limits } from "../embedded_nats_options.ts";
-import { caughtUp, type Consumer, drain, Outbox, readyInTime, type Slabs, type Turn } from "../output/mod.ts";
+import {
+  caughtUp,
+  type Consumer,
+  drain,
+  Outbox,
+  type PeerOutput,
+  readyInTime,
+  type Slabs,
+  type Turn,
+} from "../output/mod.ts";
 import type { CloseQueue } from "./close_queue.ts";
 import { type InputLimits, InputMeter } from "./input_meter.ts";
 import { type BufferSizes, ReadBuffer } from "./read_buffer.ts";
@@ -37,6 +46,7 @@ export interface SessionHost extends InputLimits {
   readonly violations: LimitedLog;
   readonly turn: Turn;
   readonly slabs: Slabs;
+  readonly peerOutput: PeerOutput;
   readonly closes: CloseQueue;
   /** The TLS handshakes in progress at all ports but the cluster's. */
   readonly handshakes: { count: number; readonly limit: number };
@@ -164,7 +174,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
 
   /** Serves the connection until it closes. */
   protected async serve(): Promise<void> {
-    const { clock, memory } = this.server;
+    const { clock, memory, peerOutput } = this.server;
     const base = memoryOfConnection(this.connection);
     const buffer = new ReadBuffer(this.#buffers);
     const budget = new ReadBudget(clock);
@@ -203,6 +213,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         this.#changes = 0;
         // The frame keeps its reservation meanwhile, which holds back the large messages of other connections too.
         if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
+        if (this.congested !== undefined && peerOutput.isCrowded) await this.#waitForConsumer(this.congested);
         if (meter.isBeforeLogin && !this.isUnauthenticated) meter.endLogin(this.#buffers.isReserved);
         const wanted = meter.mayAnticipate(this.frameLength)
           ? this.frameLength

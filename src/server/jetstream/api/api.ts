@@ -10,11 +10,11 @@ import { type Journal, mayYetCommit, NotCommitted } from "../../../ports/journal
 import { LimitedLog } from "../../../ports/limited_log.ts";
 import type { Log } from "../../../ports/log.ts";
 import {
-  ANY_RECEIVER,
   type BusSubscription,
   type Inbound,
   type MessageBus,
   readPaced,
+  singleReply,
 } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { latin1 } from "../../../protocol/bytes/bytes.ts";
@@ -369,7 +369,7 @@ export class Api {
     const { isPaced = false, lasting, replyType } = operation;
     if (lasting !== undefined || (this.#inFlight === 1 && !isPaced)) return this.#serve(operation, request);
     const serve = () => this.#isLeading ? this.#serve(operation, request) : deposed?.();
-    const start = isPaced ? () => readPaced(this.#deps.bus, ANY_RECEIVER, serve) : serve;
+    const start = isPaced ? () => readPaced(this.#deps.bus, singleReply(request.reply), serve) : serve;
     return this.#inFlight === 1 ? start() : (replyType === "" ? this.#gets : this.#requests).run(start);
   }
 

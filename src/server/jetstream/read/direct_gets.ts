@@ -18,7 +18,7 @@ import {
   selectsNothing,
   sequenceAt,
 } from "./wanted_message.ts";
-import { ANY_RECEIVER, readPaced } from "../../../ports/message_bus.ts";
+import { readPaced, singleReply } from "../../../ports/message_bus.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 
 /** The subjects that one `multi_last` request may match. */
@@ -58,7 +58,7 @@ export function getDirectly(deps: StreamDependencies, request: ApiRequest): Awai
       typeof batch === "string" ? sendStatus(bus, reply, batch) : sendBatch(deps, channel, reply, wanted, batch)
     );
   }
-  return readPaced(bus, ANY_RECEIVER, () => sendOne(deps, request, wanted));
+  return readPaced(bus, singleReply(reply), () => sendOne(deps, request, wanted));
 }
 
 /** The stream may have been deleted while the read waited. */

@@ -2,7 +2,7 @@
  * Direct gets of one message from an indexed stream, served by the follower that the client is connected to. The follower
  * replies only with what its index and its store agree on, and leaves everything else to the leader.
  */
-import { ANY_RECEIVER, readPaced } from "../../../ports/message_bus.ts";
+import { readPaced, singleReply } from "../../../ports/message_bus.ts";
 import { StoreFailed } from "../../../ports/store.ts";
 import { WrongField } from "../../../protocol/jetstream/mod.ts";
 import { andThen, type Awaitable, isLater, type Sequence } from "../../../protocol/units.ts";
@@ -40,7 +40,7 @@ export class FollowerGets {
     this.#inFlight++;
     try {
       if (!await this.#deps.journal.followerReads!.catchUp()) return false;
-      const reply = () => readPaced(this.#deps.bus, ANY_RECEIVER, () => this.#reply(request, wanted));
+      const reply = () => readPaced(this.#deps.bus, singleReply(request.reply), () => this.#reply(request, wanted));
       const isServed = this.#inFlight === 1 ? reply() : this.#turns.run(reply);
       return isLater(isServed) ? await isServed : isServed;
     } catch (error) {

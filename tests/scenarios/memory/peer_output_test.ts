@@ -1,0 +1,86 @@
+/** More output for another server than a small one has memory for. */
+import assert from "node:assert/strict";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { client, create, MB, put, SMALL } from "./support.ts";
+
+const PAYLOAD = new Uint8Array(MB / 2).fill(120);
+const HUB = { ...SMALL, config: "leafnodes { port: 7422 }" };
+
+/** Makes each write from one server to the other wait. */
+function delayWrites(from: SiteNode, to: SiteNode, wait: (bytes: number) => Promise<void>): void {
+  for (const end of from.site.net.open) {
+    if (end.owner.name !== from.name || end.other.owner.name !== to.name) continue;
+    const write = end.write.bind(end);
+    end.write = (bytes) => wait(bytes.length).then(() => write(bytes));
+  }
+}
+
+async function hubAndLeaf(site: MqttSite): Promise<[SiteNode, SiteNode]> {
+  const hub = site.leader!;
+  const leaf = await site.startOther(
+    "leaf",
+    `leafnodes { remotes: [{ url: "nats://${hub.host}", compression: off }] }`,
+  );
+  await site.until(async () => (await hub.page("/leafz")).leafnodes === 1);
+  return [hub, leaf];
+}
+
+async function subscriberOn(node: SiteNode) {
+  const nats = await node.nats();
+  await nats.subscribe("data");
+  await node.site.sleep(100);
+  return nats;
+}
+
+siteTest("a stalled leaf connection drops what exceeds the memory, and then goes on", HUB, async (site) => {
+  const [hub, leaf] = await hubAndLeaf(site);
+  const [reader, writer, opened] = [await subscriberOn(hub), await leaf.nats(), Promise.withResolvers<void>()];
+  delayWrites(leaf, hub, () => opened.promise);
+  for (let i = 0; i < 30; i++) await writer.publish("data", PAYLOAD);
+  await writer.flush();
+  assert.equal(await leaf.metric("nss_leaf_dropped_total"), 6);
+  assert.equal(leaf.log.count(/left out while the memory for output to other servers is full/), 1);
+  opened.resolve();
+  for (let i = 0; i < 24; i++) await reader.next();
+  await writer.publish("data", "last");
+  assert.equal((await reader.next()).payload, "last");
+  assert.equal(leaf.log.count(/ 6 messages were left out/), 1);
+});
+
+siteTest("a stalled route is closed when its output exceeds the memory", { ...SMALL, nodes: 3 }, async (site) => {
+  const [from, to] = site.followers as [SiteNode, SiteNode];
+  await subscriberOn(to);
+  const writer = await from.nats();
+  site.isolate(to);
+  for (let i = 0; i < 34; i++) await writer.publish("data", PAYLOAD);
+  await writer.flush();
+  assert.equal(from.log.count(/rid:.* bytes wait, and the memory for output to other servers is full/), 1);
+});
+
+siteTest("many publishers wait for a slow route, which loses nothing", { ...SMALL, nodes: 3 }, async (site) => {
+  const [from, to] = site.followers as [SiteNode, SiteNode];
+  const reader = await subscriberOn(to);
+  const writers = await Promise.all(Array.from({ length: 56 }, () => from.nats()));
+  delayWrites(from, to, (bytes) => site.sleep(bytes / 20_000));
+  await Promise.all(writers.map((writer) => writer.publish("data", PAYLOAD)));
+  await site.sleep(3_000);
+  assert.equal(from.log.count(/Slow Consumer/), 0);
+  for (const _ of writers) assert.equal((await reader.next()).payload.length, PAYLOAD.length);
+});
+
+for (const operation of ["DIRECT.GET", "STREAM.MSG.GET"]) {
+  siteTest(`each ${operation} waits for a slow leaf connection, and local ones do not`, HUB, async (site) => {
+    const [hub, leaf] = await hubAndLeaf(site);
+    const [reader, local] = [await subscriberOn(hub), await client(leaf)];
+    await create(local, "S", { allow_direct: true });
+    await put(local, "S.a", "", "x".repeat(PAYLOAD.length));
+    const opened = Promise.withResolvers<void>();
+    delayWrites(leaf, hub, () => opened.promise);
+    for (let i = 0; i < 30; i++) await local.publish(`$JS.API.${operation}.S`, `{"seq":1}`, { reply: "data" });
+    await site.sleep(1_000);
+    assert.equal((await local.api("STREAM.MSG.GET.S", { seq: 1 })).message.seq, 1);
+    assert.equal(await leaf.metric("nss_leaf_dropped_total"), 0);
+    opened.resolve();
+    for (let i = 0; i < 30; i++) assert.ok((await reader.next()).payload.length >= PAYLOAD.length);
+  });
+}
