@@ -287,7 +287,7 @@ export class AccountBroker {
     const { session } = peer;
     if (request.kind !== "close") return session && this.#handleInSession(peer, session, request);
     peer.isGone = true;
-    const reply = () => log.afterQuorum(() => peer.reply(request.number, [Reason.success]));
+    const reply = () => log.afterQuorum(() => peer.reply(request.number, [Reason.success]), session);
     const closed = session && sessions.close(session, request.keepsWill, request.expiry);
     return isLater(closed) ? closed.then(reply) : reply();
   }

@@ -68,7 +68,7 @@ export class Publications {
     const recipients = subscriptions.recipientsOf(message, session.record.clientId);
     if (message.retain) {
       const refusal = router.refusalOf(message, recipients);
-      if (refusal === undefined) retained.set(message, true);
+      if (refusal === undefined) retained.set(message, session);
       else this.#report(session, refusal);
     }
     if (recipients.length > 0) log.after(() => router.cast(message, recipients));
@@ -201,7 +201,7 @@ export class Publications {
     log.afterQuorum(() => {
       if (isNewToNats) router.publishToNats(message);
       peer.reply(number, SUCCESS);
-    });
+    }, session);
   }
 
   /**

@@ -46,12 +46,12 @@ export class Retained {
     return index.has(sequence) ? index.sizeAt(sequence) : 0;
   }
 
-  /** Replaces the subject's message, or deletes it if the payload is empty. `mayWait`: nothing acknowledges it. */
-  set(message: MqttMessage, mayWait = false): void {
+  /** Replaces the subject's message, or deletes it if the payload is empty. `sender` is given if it gets no ack. */
+  set(message: MqttMessage, sender?: object): void {
     const log = this.#log;
     const { subject, payload } = message;
     const previous = this.sequenceOf(subject);
-    const isDeferred = mayWait && payload.length > 0 && log.mayDefer;
+    const isDeferred = sender !== undefined && payload.length > 0 && log.mayDefer;
     if (previous > 0) this.#discard(previous, subject, isDeferred);
     else if (payload.length === 0) return;
     // A full disk must not prevent a deletion. Otherwise it is appended, to be durable before the receipt that follows.
@@ -61,7 +61,7 @@ export class Retained {
       this.#uncommitted.delete(sequence);
       if (this.#appended.get(subject) === sequence) this.#appended.delete(subject);
     };
-    const sequence = isDeferred ? log.appendDeferred(name, data, committed) : log.append(name, data);
+    const sequence = isDeferred ? log.appendDeferred(name, data, { sender, committed }) : log.append(name, data);
     this.#count(subject, 1);
     if (payload.length === 0) {
       this.#appended.delete(subject);

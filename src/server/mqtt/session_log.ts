@@ -56,13 +56,19 @@ const BODY_OVERHEAD = 30 + Kind.body.length;
 /** A subject and its data. */
 export type Record = readonly [subject: string, data: Uint8Array];
 
+interface DeferredMessage {
+  /** The session that has sent it. */
+  readonly sender: object;
+  readonly committed: () => void;
+}
+
 class Batch {
   packer: MessagePacker | undefined;
   readonly callbacks: (() => void)[] = [];
   /** Whether the callbacks wait for the appends. Otherwise all of those are deferred. */
   needsAppends = false;
-  /** Whether a deferred append is a client's message. */
-  defersMessage = false;
+  /** The sessions whose messages are among the deferred appends. */
+  senders: Set<object> | undefined;
   /** Whether the callbacks wait for the removals so far. */
   needsRemovals = false;
   /** Whether a callback sends a reply that a deposed leader must not send. */
@@ -202,11 +208,13 @@ export class SessionLog {
     return (this.#open.packer?.size ?? 0) < DEFERRED_BYTES && this.refusalToGrow(2 * DEFERRED_BYTES) === undefined;
   }
 
-  /** Appends a record that a crash may lose, and for which no callback waits. A client's message needs `onCommitted`. */
-  appendDeferred(subject: string, data: Uint8Array, onCommitted?: () => void): Sequence {
+  /** Appends a record that a crash may lose, and for which no callback waits. */
+  appendDeferred(subject: string, data: Uint8Array, message?: DeferredMessage): Sequence {
     const sequence = this.#add(subject, data);
-    if (onCommitted !== undefined) this.#open.callbacks.push(onCommitted);
-    this.#open.defersMessage ||= onCommitted !== undefined;
+    if (message !== undefined) {
+      this.#open.callbacks.push(message.committed);
+      (this.#open.senders ??= new Set()).add(message.sender);
+    }
     if (this.#packer().size >= DEFERRED_BYTES) this.commitRemovals();
     else this.#commitLater();
     return sequence;
@@ -230,8 +238,8 @@ export class SessionLog {
 
   /** If all deferred records are removed already, none is written, and their sequences are used again. */
   #dropRemoved(): void {
-    const { packer, hasWork, hasDueRemovals, defersMessage } = this.#open;
-    if (packer === undefined || hasWork || hasDueRemovals || defersMessage || this.#isWriting) return;
+    const { packer, hasWork, hasDueRemovals, senders } = this.#open;
+    if (packer === undefined || hasWork || hasDueRemovals || senders !== undefined || this.#isWriting) return;
     const first = this.#next - packer.count;
     for (let each = first; each < this.#next; each++) if (!this.#removals.has(each)) return;
     while (this.#next > first) this.#removals.delete(--this.#next);
@@ -294,10 +302,13 @@ export class SessionLog {
     else if (!this.#isClosed) callback();
   }
 
-  /** As {@link after}, and only if this server still leads then. Another leader may know further subscriptions. */
-  afterQuorum(callback: () => void): void {
-    // A client may take this reply as proof of its earlier messages.
-    if (this.#open.defersMessage) this.#needAppends();
+  /**
+   * As {@link after}, and only if this server still leads then. Another leader may know further subscriptions. A client may
+   * take the reply as proof of its earlier messages, so it also waits for the deferred ones of `sender`, or else of all.
+   */
+  afterQuorum(callback: () => void, sender?: object): void {
+    const { senders } = this.#open;
+    if (senders !== undefined && (sender === undefined || senders.has(sender))) this.#needAppends();
     if (this.#deps.journal.confirm !== undefined) {
       this.#open.needsQuorum = true;
       this.#schedule();

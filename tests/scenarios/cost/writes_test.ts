@@ -73,6 +73,21 @@ for (const nodes of [1, 3] as const) {
   });
 }
 
+siteTest("only its sender's ack makes a retained QoS 0 message durable early", {}, async (site) => {
+  const [sender, other] = [await site.connect("sender"), await site.connect("other")];
+  await site.sleep(2_000);
+  const writes = writesOf(site.leader!);
+  await sender.publish("a", "1", 0, RETAIN);
+  await site.sleep(10);
+  await other.publish("nobody", "1");
+  await other.disconnect();
+  await site.sleep(100);
+  assert.equal(writes.count, 0);
+  await sender.publish("nobody", "1");
+  await site.leader!.restart();
+  assert.deepEqual(await retainedOn(site.leader!), ["a 1"]);
+});
+
 siteTest("snapshots write no more than the log does", { nodes: 3, config: "max_control_line: 64KB" }, async (site) => {
   // A small disk has a low threshold for snapshots.
   const node = site.followers[0]!;
