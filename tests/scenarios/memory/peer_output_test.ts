@@ -68,6 +68,18 @@ siteTest("many publishers wait for a slow route, which loses nothing", { ...SMAL
   for (const _ of writers) assert.equal((await reader.next()).payload.length, PAYLOAD.length);
 });
 
+siteTest("two nodes that send each other more than a window do not deadlock", { ...SMALL, nodes: 3 }, async (site) => {
+  const readers = await Promise.all(site.followers.map(subscriberOn));
+  const writers = await Promise.all(site.followers.flatMap((node) => Array.from({ length: 8 }, () => node.nats())));
+  site.net.delay = () => 20;
+  await Promise.all(writers.map((writer) => writer.publish("data", PAYLOAD)));
+  await site.sleep(400);
+  for (const node of site.followers) {
+    for (const { pending_size } of (await node.page("/routez")).routes) assert.ok(pending_size < 1_000);
+  }
+  for (const reader of readers) for (const _ of writers) await reader.next();
+});
+
 for (const operation of ["DIRECT.GET", "STREAM.MSG.GET"]) {
   siteTest(`each ${operation} waits for a slow leaf connection, and local ones do not`, HUB, async (site) => {
     const [hub, leaf] = await hubAndLeaf(site);

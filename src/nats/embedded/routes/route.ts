@@ -78,7 +78,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
 
   constructor(connection: Connection, server: RouteHost, mesh: RouteMesh, dialed: RouteUrl | undefined) {
     const kind = { verbs: routeVerbs, limits: UNAUTHENTICATED_LIMITS, buffers: ROUTE_BUFFERS, pings: PINGS };
-    const stream = new RouteStream(connection, server, (received) => this.write(receivedLine(received)));
+    const stream = new RouteStream(connection, server);
     super(server.nextConnectionId(), stream, server, kind);
     this.outbox.countIn(server.peerOutput);
     this.mesh = mesh;

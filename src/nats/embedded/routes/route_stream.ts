@@ -1,11 +1,15 @@
 /**
  * The byte stream of a route. It can resume on another connection without loss or duplication: each side counts the
  * bytes that it has received, and keeps those that it has sent until the peer confirms them.
+ *
+ * Invariant: a confirmation waits neither for the window nor behind output that does. Otherwise two servers that send to each
+ * other would deadlock. Each write must end with a whole frame, so that a confirmation can follow it.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Address, Connection, TlsInfo } from "../../../ports/network.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { Slabs } from "../output/mod.ts";
+import { receivedLine } from "./route_info.ts";
 import { SentBytes } from "./sent_bytes.ts";
 
 /** Received bytes are confirmed whenever this many are unconfirmed. */
@@ -27,14 +31,15 @@ export class RouteStream implements Connection {
   received = 0;
   #connection: Connection;
   readonly #clock: Clock;
-  readonly #report: (received: number) => void;
   #reported = 0;
   #reportedAt: Millis = 0;
   readonly #sent: SentBytes;
   /** The limit on unconfirmed bytes. It exceeds {@link MUCH}, at which the peer confirms by itself. */
   readonly #window: number;
+  /** The position up to which the peer has confirmed the bytes. */
+  #confirmed = 0;
   /** Set while the window is full. Resolves after a confirmation or a change of connection. */
-  #confirmed: PromiseWithResolvers<void> | undefined;
+  #windowChanged: PromiseWithResolvers<void> | undefined;
   /** The position up to which the operating system has accepted the bytes. */
   #handed = 0;
   /** The pending `write` call. */
@@ -51,13 +56,11 @@ export class RouteStream implements Connection {
   #isResumable: boolean | undefined = undefined;
   #isClosed = false;
 
-  /** `report` confirms a number of received bytes to the peer. */
-  constructor(connection: Connection, { slabs, clock, limits }: StreamHost, report: (received: number) => void) {
+  constructor(connection: Connection, { slabs, clock, limits }: StreamHost) {
     this.#window = Math.max(2 * MUCH, limits.maxUnconfirmed);
     this.#connection = connection;
     this.#clock = clock;
     this.#sent = new SentBytes(slabs);
-    this.#report = report;
   }
 
   get local(): Address {
@@ -109,6 +112,10 @@ export class RouteStream implements Connection {
 
   write(bytes: Uint8Array): Promise<void> {
     if (this.#isResumable === false) return this.#connection.write(bytes);
+    if (this.isResumable && !this.#isClosed && this.#sent.end - this.#confirmed > this.#window) {
+      this.#windowChanged = Promise.withResolvers();
+      return this.#windowChanged.promise.then(() => this.write(bytes));
+    }
     this.#sent.add(bytes);
     this.#writer = Promise.withResolvers();
     void this.#send();
@@ -130,8 +137,9 @@ export class RouteStream implements Connection {
 
   /** Records that the peer has received this many bytes. */
   confirm(count: number): void {
+    if (count > this.#confirmed) this.#confirmed = Math.min(count, this.#sent.end);
     this.#sent.forget(Math.min(count, this.#handed));
-    this.#confirmed?.resolve();
+    this.#windowChanged?.resolve();
   }
 
   /** Whether the stream can resume for a peer that has received this many bytes. */
@@ -146,7 +154,7 @@ export class RouteStream implements Connection {
   }
 
   release(): void {
-    this.#confirmed?.resolve();
+    this.#windowChanged?.resolve();
     this.#held?.resolve();
     this.#held = undefined;
     // A write that failed meanwhile must be reported.
@@ -158,7 +166,7 @@ export class RouteStream implements Connection {
     const before = this.#connection;
     this.#connection = connection;
     this.#ahead = ahead;
-    this.#handed = from;
+    this.#handed = this.#confirmed = from;
     void before.close();
     this.release();
   }
@@ -169,8 +177,6 @@ export class RouteStream implements Connection {
     this.#busy = connection;
     try {
       for (let next = this.#sent.from(this.#handed); next !== undefined; next = this.#sent.from(this.#handed)) {
-        if (this.isResumable && this.#handed - this.#sent.start > this.#window) await this.#waitForWindow(connection);
-        if (connection !== this.#connection) return;
         await connection.write(next);
         if (connection !== this.#connection) return;
         this.#handed += next.length;
@@ -186,23 +192,17 @@ export class RouteStream implements Connection {
     }
   }
 
-  async #waitForWindow(connection: Connection): Promise<void> {
-    while (this.#handed - this.#sent.start > this.#window && connection === this.#connection && !this.#isClosed) {
-      this.#confirmed = Promise.withResolvers();
-      await this.#confirmed.promise;
-    }
-    this.#confirmed = undefined;
-  }
-
   #arrived(count: number): number {
     this.received += count;
     const news = this.received - this.#reported;
-    if (this.#isResumable !== true || news < SOME) return count;
+    // The handshake must be sent first.
+    if (this.#isResumable !== true || news < SOME || this.#sent.end === 0) return count;
     const now = this.#clock.now();
     if (news < MUCH && now - this.#reportedAt < A_WHILE) return count;
     this.#reported = this.received;
     this.#reportedAt = now;
-    this.#report(this.received);
+    this.#sent.add(receivedLine(this.received));
+    void this.#send();
     return count;
   }
 
