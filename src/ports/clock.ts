@@ -88,6 +88,14 @@ export class AtTurnEnd {
   };
 }
 
+/**
+ * Returns the first multiple of a whole `interval` after `now`. Periodic work that runs at such times shares its wake-ups,
+ * each of which costs an idle process more than the work.
+ */
+export function nextMultiple(now: Millis, interval: Millis): Millis {
+  return (Math.floor(now / interval) + 1) * interval;
+}
+
 /** Resolves after `duration`, and cannot be cancelled. */
 export function sleep(clock: Clock, duration: Millis): Promise<void> {
   return new Promise((resolve) => clock.wakeAt(clock.now() + duration, resolve));

@@ -1,5 +1,6 @@
 /** Consumers notice their clients without frequent polls, and are never deleted early. */
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { addConsumer, client, create, put } from "../memory/support.ts";
 
@@ -42,6 +43,26 @@ for (const nodes of [1, 3] as const) {
     },
   );
 }
+
+siteTest("consumers that began at different times share the wake-ups for heartbeats and checks", {}, async (site) => {
+  const { clock } = site.leader!;
+  const nats = await client(site.leader!);
+  await create(nats, "S");
+  await nats.subscribe("out");
+  await nats.subscribe("pulled");
+  for (let i = 0; i < 100; i++) {
+    await addConsumer(nats, "S", `push${i}`, { deliver_subject: "out", idle_heartbeat: 5e9 });
+    await addConsumer(nats, "S", `pull${i}`, { inactive_threshold: 5e9 });
+    await nats.publish(`$JS.API.CONSUMER.MSG.NEXT.S.pull${i}`, "1", { reply: "pulled" });
+    await site.sleep(7);
+  }
+  // The first checks were set before the pulls came.
+  for (let i = 0; i < 200; i++) await nats.next("out");
+  const [began, timers] = [site.clock.now(), mock.method(clock, "wakeAt").mock];
+  for (let i = 0; i < 100; i++) assert.match((await nats.next("out")).headers, /100 Idle Heartbeat/);
+  assert.ok(site.clock.now() - began < 5_201);
+  assert.ok(timers.callCount() < 80, `${timers.callCount()} timers`);
+});
 
 siteTest("a new leader sends a paused consumer's heartbeat after one interval", { nodes: 3 }, async (site) => {
   const nats = await client(site.nodes.find((node) => !node.leads)!);

@@ -1,5 +1,5 @@
 /** One consumer while this server leads: its receivers, its dispatch passes and its timer. */
-import type { ClusterClock } from "../../../ports/clock.ts";
+import { type ClusterClock, nextMultiple } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { type MessageBus, readPaced } from "../../../ports/message_bus.ts";
 import { MILLISECOND, pauseLeft } from "../../../protocol/jetstream/mod.ts";
@@ -71,6 +71,8 @@ export class ConsumerService {
   #notBefore: Millis = -Infinity;
   /** The time that the timer is set to. */
   #wakeAt: Millis = Infinity;
+  /** The time of the next check for inactivity. It has its own timer, because it needs no dispatch pass. */
+  #checkAt: Millis = Infinity;
   /** The `pause_until` of the pause that the timer is set for. */
   #pausedUntil: string | undefined;
   /** Invariant: a client counts as present until its departure is noticed, so no consumer is deleted early. */
@@ -94,6 +96,7 @@ export class ConsumerService {
     this.#isClosed = true;
     this.receivers.close?.();
     if (this.#wakeAt < Infinity) this.#deps.timers.cancel(this.#timerKey);
+    if (this.#checkAt < Infinity) this.#deps.timers.cancel(`inactive/${this.#timerKey}`);
   }
 
   /** Sends what the receivers can take now. */
@@ -202,14 +205,27 @@ export class ConsumerService {
     if (left <= 0 && until !== undefined && until === this.#pausedUntil) this.#deps.resumed(this.consumer);
     this.#pausedUntil = left > 0 ? until : undefined;
     this.#noteClients(now);
+    this.#armCheck(now);
     const resumeAt = Math.max(this.#notBefore, now + Math.min(left, PAUSE_CHECK_INTERVAL));
-    const at = Math.min(this.receivers.wakeAt, this.#activityCheckAt(now), resumeAt > now ? resumeAt : Infinity);
+    const at = Math.min(this.receivers.wakeAt, resumeAt > now ? resumeAt : Infinity);
     // A timer that fires early finds nothing to do.
     if (at >= this.#wakeAt) return;
     this.#wakeAt = at;
     this.#deps.timers.set(this.#timerKey, at, () => {
       this.#wakeAt = Infinity;
       this.wake();
+    });
+  }
+
+  #armCheck(now: Millis): void {
+    const at = this.#activityCheckAt(now);
+    if (at >= this.#checkAt || this.#isClosed) return;
+    this.#checkAt = at;
+    this.#deps.timers.set(`inactive/${this.#timerKey}`, at, () => {
+      const now = this.#deps.clock.now();
+      this.#checkAt = Infinity;
+      this.#checkActivity(now);
+      this.#armCheck(now);
     });
   }
 
@@ -231,8 +247,8 @@ export class ConsumerService {
   #activityCheckAt(now: Millis): Millis {
     const threshold = this.#inactiveThreshold;
     if (!this.#hadClients) return this.activeAt + threshold;
-    if (this.receivers.reportsDepartures) return Infinity;
-    return now + Math.max(ACTIVITY_CHECK_MIN, threshold / CHECKS_PER_THRESHOLD);
+    if (this.receivers.reportsDepartures || threshold === Infinity) return Infinity;
+    return nextMultiple(now, Math.max(ACTIVITY_CHECK_MIN, Math.floor(threshold / CHECKS_PER_THRESHOLD)));
   }
 
   #checkActivity(now: Millis): void {

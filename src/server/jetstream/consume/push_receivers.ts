@@ -1,5 +1,5 @@
 /** The subscribers of a push consumer's deliver subject. */
-import type { Cancel, Clock } from "../../../ports/clock.ts";
+import { type Cancel, type Clock, nextMultiple } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { MILLISECOND, provenanceOf } from "../../../protocol/jetstream/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -8,6 +8,9 @@ import { FlowWindow } from "./flow_window.ts";
 import type { OutgoingMessage } from "./outgoing_message.ts";
 import type { Receivers } from "./receivers.ts";
 import { heartbeatOf, sendStatus } from "../statuses.ts";
+
+/** Heartbeats with a long interval are late by up to one step, so that idle watchers and copies share their wake-ups. */
+const SHARED_FROM: Millis = 5_000, HEARTBEAT_STEP: Millis = 200;
 
 export const FLOW_SUBJECTS = "$JS.FC.>";
 
@@ -51,6 +54,8 @@ export class PushReceivers implements Receivers {
     this.#deps = deps;
     this.#bus = deps.bus;
     this.#consumer = deps.consumer;
+    // The heartbeat interval begins now, although a new leader's first pass waits for its lease.
+    this.isActive();
   }
 
   get demand(): number {
@@ -103,7 +108,9 @@ export class PushReceivers implements Receivers {
   }
 
   get wakeAt(): Millis {
-    return this.#hasInterest ? this.#sentAt + this.#heartbeat : Infinity;
+    if (!this.#hasInterest) return Infinity;
+    const due = this.#sentAt + this.#heartbeat;
+    return this.#heartbeat < SHARED_FROM ? due : nextMultiple(due, HEARTBEAT_STEP);
   }
 
   wake(now: Millis): void {
