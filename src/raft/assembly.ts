@@ -110,7 +110,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
   const { clusterId } = options;
   const identity = () => directory.member.identity;
   const recoveredEnd = { index: directory.wal.lastIndex, term: directory.wal.lastTerm };
-  const node = makeNode(context, summary, () => snapshotter);
+  const node = makeNode(context, summary, () => snapshotter, () => leaderProbe);
   const digests = new StateDigests(replica.digestScheme);
   const isRecovered = ({ index, term }: Entry) => index <= recoveredEnd.index && term <= recoveredEnd.term;
   const applier: EntryApplier = new EntryApplier(
@@ -168,7 +168,7 @@ export function assemble(context: AssemblyContext, summary: LogSummary): Assembl
       (lifetimes.deletion(channel, incarnation) ?? Infinity) <= node.raft.status().commit,
   });
   const membershipService = makeMembershipService(context, node);
-  const leaderProbe = makeLeaderProbe(context, node);
+  const leaderProbe: LeaderProbe = makeLeaderProbe(context, node);
   const membershipWatch = makeMembershipWatch(context, node, snapshotter);
   const divergence = makeDivergence(context, node, digests);
   const clocks = new Clocks(clock, log);
@@ -205,7 +205,12 @@ function leads({ raft }: RaftNode, { stopped }: NodeEnd): boolean {
   return !stopped() && raft.role === "leader";
 }
 
-function makeNode(context: AssemblyContext, summary: LogSummary, snapshotter: () => Snapshotter): RaftNode {
+function makeNode(
+  context: AssemblyContext,
+  summary: LogSummary,
+  snapshotter: () => Snapshotter,
+  leaderProbe: () => LeaderProbe,
+): RaftNode {
   const { options, directory, links: { transport }, ports: { clock, random, log }, events } = context;
   const node: RaftNode = new RaftNode({
     ...{ options, directory, summary, transport, clock, random, log },
@@ -222,7 +227,10 @@ function makeNode(context: AssemblyContext, summary: LogSummary, snapshotter: ()
       membership: (membership) => events.membershipChange(membership),
       identity: (identity) => events.identity(identity),
       install: (from, mark) => void snapshotter().install(from, mark),
-      ticked: () => snapshotter().tick(),
+      ticked() {
+        snapshotter().tick();
+        leaderProbe().check();
+      },
       notice: (notice) => context.notices.fromCore(notice),
       failed: (error) => context.end.failed(error),
     },

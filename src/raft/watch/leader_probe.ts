@@ -39,7 +39,7 @@ const URGENT_DURATION: Millis = 200;
 export class LeaderProbe {
   readonly #deps: LeaderProbeDependencies;
   readonly #times: ProbeTimes;
-  #cancel: Cancel = () => {};
+  #cancel: Cancel | undefined;
   #isProbing = false;
   #isUrgent = false;
   #stopped = false;
@@ -47,7 +47,17 @@ export class LeaderProbe {
   constructor(deps: LeaderProbeDependencies, times: ProbeTimes) {
     this.#deps = deps;
     this.#times = times;
-    this.#schedule();
+  }
+
+  /** Called at each tick of the node, so that no timer runs while the leader is heard. */
+  check(): void {
+    if (this.#cancel !== undefined || this.#stopped || !this.#isSilent) return;
+    const { clock } = this.#deps;
+    this.#cancel = clock.wakeAt(clock.now() + SILENCE_INTERVAL, () => {
+      this.#cancel = undefined;
+      this.check();
+    });
+    this.#look();
   }
 
   /** Probes at once, because another node suspects the leader. */
@@ -62,19 +72,7 @@ export class LeaderProbe {
 
   stop(): void {
     this.#stopped = true;
-    this.#cancel();
-  }
-
-  #schedule(): void {
-    const { clock, leader, heardAt } = this.#deps;
-    const now = clock.now();
-    const { suspicious } = this.#times;
-    // The next check is just after the moment at which the leader would count as silent.
-    const calm = leader() === "" ? now + suspicious : heardAt() + suspicious + 1;
-    this.#cancel = clock.wakeAt(this.#isSilent ? now + SILENCE_INTERVAL : Math.max(now + 1, calm), () => {
-      if (this.#isSilent) this.#look();
-      this.#schedule();
-    });
+    this.#cancel?.();
   }
 
   get #isSilent(): boolean {

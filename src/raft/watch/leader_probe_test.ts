@@ -15,6 +15,7 @@ function setUp(replies: string[], linkSilence = 0) {
     direct: { ask: () => seen.pings++, silence: () => linkSilence },
     gone: () => seen.gone.push(clock.now()),
   }, { suspicious: 300, silenced: 361 });
+  for (const tick of [300, 301, 311]) clock.wakeAt(tick, () => probe.check());
   return { clock, seen, probe };
 }
 
@@ -58,5 +59,5 @@ Deno.test("a probe says nothing about the next leader, and a node without a lead
   seen.leader = "";
   await clock.advance(1000);
   probe.probe();
-  assert.deepEqual([seen.probes, seen.gone, clock.nextAt], [[0, 0], [], 1201]);
+  assert.deepEqual([seen.probes, seen.gone, clock.nextAt], [[0, 0], [], undefined]);
 });
