@@ -1,6 +1,6 @@
 /** The manual's recipe for commands to devices at an edge host, with the permissions of its leaf user. */
 import assert from "node:assert/strict";
-import { connect } from "@nats-io/transport-node";
+import { connect, headers } from "@nats-io/transport-node";
 import { eventually } from "../../support/deadline.ts";
 import { connectDevice, mqttUrlOf } from "../../support/mqtt/mqtt_clients.ts";
 import { api, PATIENT } from "../../support/nats/permission_site.ts";
@@ -23,8 +23,14 @@ scenario("a forgotten session stops no command, and a replaced edge host repeats
   );
   const nc = await connect({ servers: hub.url, user: "admin", pass: "the hub admin's secret" });
   fixture.closeAtEnd(nc);
-  const send = (device: string, text: string) =>
-    eventually(() => nc.request(`shop.commands.${device}.set`, text, PATIENT).catch(() => undefined), "the stream");
+  const send = (device: string, text: string, seconds = 600) => {
+    const options = { ...PATIENT, headers: headers() };
+    for (const name of ["Nats-TTL", "Mqtt-Message-Expiry"]) options.headers.set(name, `${seconds}`);
+    return eventually(
+      () => nc.request(`shop.commands.${device}.set`, text, options).catch(() => undefined),
+      "the stream",
+    );
+  };
   const copied = () =>
     eventually(
       async () => (await api(nc, "STREAM.INFO.SHOP_COMMANDS"))["state"].messages === 0 || undefined,
@@ -54,6 +60,8 @@ scenario("a forgotten session stops no command, and a replaced edge host repeats
   assert.deepEqual(await first.door.take(1), ["commands/door/set unlock"]);
   await copied();
   await first.server.kill();
+  assert.equal((await send("door", "expired", 1)).json<{ seq: number }>().seq, 5);
+  await copied();
 
   const second = await startEdge("second");
   await send("door", "lock");
