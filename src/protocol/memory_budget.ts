@@ -16,6 +16,7 @@ export const POOL_MIN = 16 * MB;
 const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
 /** The share of the buffers for messages that mirrors and sources have yet to store. */
 const COPIES_SHARE = 1 / 4;
+const IN_FLIGHT_MIN = 1 / 3;
 
 /** What the store or the log holds. Every node of a cluster has it. */
 export const STATE_ITEMS = [
@@ -128,6 +129,11 @@ export class MemoryBudget implements MemoryReport {
   /** The part of its usual size that a buffer may have now. */
   get bufferShare(): number {
     return Math.max(SPARE_MIN, 1 - (this.#state + this.clients) / this.pool);
+  }
+
+  /** As {@link bufferShare}, for publishes in flight. A full server still needs room for several of the largest. */
+  get inFlightShare(): number {
+    return Math.max(IN_FLIGHT_MIN, this.bufferShare);
   }
 
   /** Whether a refusal is near. */

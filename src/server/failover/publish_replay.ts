@@ -9,7 +9,7 @@ import type { KnownPublishes, Publisher, RequestLedger } from "../publish/mod.ts
 import { Windows } from "../../protocol/failover_windows.ts";
 import { ArrivalTime } from "./arrival_time.ts";
 import type { RecentPublishes } from "./recent_publishes.ts";
-import { RequestBuffer } from "./request_buffer.ts";
+import { type Buffered, RequestBuffer } from "./request_buffer.ts";
 
 /** The stream that a buffered JetStream publish belongs to. */
 export interface TakeLate {
@@ -27,6 +27,7 @@ export class PublishReplay {
   readonly #buffer: RequestBuffer<TakeLate | undefined>;
   /** Set from {@link prepare} until {@link release}. */
   #known: KnownPublishes | undefined;
+  readonly #maxBytes: number;
   readonly #arrival: ArrivalTime;
 
   constructor(
@@ -43,7 +44,8 @@ export class PublishReplay {
     this.#publisher = deps.publisher;
     this.#stored = deps.stored;
     this.#ledger = deps.ledger;
-    this.#buffer = new RequestBuffer(Windows.publish, deps.maxBytes ?? bufferSizes().keptPublishes);
+    this.#maxBytes = deps.maxBytes ?? bufferSizes().keptPublishes;
+    this.#buffer = new RequestBuffer(Windows.publish, this.#maxBytes);
   }
 
   /** Does the slow part of {@link release} in advance: indexes the stored publishes, and drops the decided ones. */
@@ -107,7 +109,14 @@ export class PublishReplay {
     this.#buffer.keep(message, stream, now, key, stream !== undefined);
   }
 
-  maintain(): void {
+  /** They are valid for this turn. */
+  get stanPublishes(): Buffered<unknown>[] {
+    return this.#buffer.peek(-Infinity).filter(({ tag }) => tag === undefined);
+  }
+
+  /** `share` is the part of its usual size that the buffer may have from now on. */
+  maintain(share = 1): void {
+    this.#buffer.maxBytes = share * this.#maxBytes;
     this.#buffer.maintain(this.#clock.now());
   }
 

@@ -74,14 +74,14 @@ export class Buffered<Tag> {
 /** `Tag` is what the owner remembers about a request beside its bytes. */
 export class RequestBuffer<Tag> {
   readonly #maxAge: Millis;
-  readonly #maxBytes: number;
+  maxBytes: number;
   #slabs: Slab<Tag>[] = [];
   #bytes = 0;
 
   /** Beyond either limit, the oldest requests are dropped. */
   constructor(maxAge: Millis, maxBytes: number) {
     this.#maxAge = maxAge;
-    this.#maxBytes = maxBytes;
+    this.maxBytes = maxBytes;
   }
 
   get isEmpty(): boolean {
@@ -173,7 +173,7 @@ export class RequestBuffer<Tag> {
   #evict(now: Millis): Slab<Tag> | undefined {
     let reusable: Slab<Tag> | undefined;
     for (let slab = this.#slabs[0]; slab !== undefined; slab = this.#slabs[0]) {
-      if (newestOf(slab) >= now - this.#maxAge && this.#bytes <= this.#maxBytes) break;
+      if (newestOf(slab) >= now - this.#maxAge && this.#bytes <= this.maxBytes) break;
       this.#slabs.shift();
       this.#bytes -= slab.bytes.length;
       if (slab.bytes.length === SLAB_BYTES) reusable = slab;

@@ -139,9 +139,14 @@ export class Publisher {
     return this.#replies.refused;
   }
 
-  /** Publishes are refused while this many bytes wait to be committed. */
+  /** Publishes are refused while this many bytes wait to be committed, or fewer if the budget is in use. */
   get maxWaitingBytes(): number {
     return this.#allowance.most;
+  }
+
+  /** The part of their usual size that the buffers of publishes may have now. */
+  get share(): number {
+    return this.#memory?.budget.inFlightShare ?? 1;
   }
 
   /** Makes the refusals of all kinds of request final. */
@@ -173,7 +178,7 @@ export class Publisher {
       offsets.replyEnd - offsets.replyStart + DELIVERY_OVERHEAD;
     const { maxPayload } = this.#bus;
     if (size > maxPayload) return this.#refuse(message, tooLargeToDeliver(size, maxPayload), "too_large");
-    if (this.#waitingBytes + this.#queue.size > this.#allowance.most) {
+    if (this.#waitingBytes + this.#queue.size > this.share * this.#allowance.most) {
       return this.#refuse(message, "stan: too many publishes are waiting", "busy");
     }
     // A channel that the store cannot create would stop every node once it was committed.
@@ -206,7 +211,7 @@ export class Publisher {
       if (this.#queue.close(batch)) this.#sendFull();
       else this.flush();
     }
-    if (!this.#isLate && this.#waitingBytes + this.#queue.size <= this.#allowance.waiting) return;
+    if (!this.#isLate && this.#waitingBytes + this.#queue.size <= this.share * this.#allowance.waiting) return;
     this.#caughtUp ??= Promise.withResolvers();
     this.#bus.holdBack?.(this.#caughtUp.promise);
   }
@@ -224,7 +229,7 @@ export class Publisher {
    * preconditions to check. Returns false if too many publishes are waiting.
    */
   handlePlain(channel: string, subject: Uint8Array, message: Inbound, conditional: boolean): boolean {
-    if (this.#waitingBytes + this.#queue.size > this.#allowance.most) return false;
+    if (this.#waitingBytes + this.#queue.size > this.share * this.#allowance.most) return false;
     this.inMessages++;
     this.inBytes += message.payloadEnd - message.headersStart;
     const batch = this.#queue.batchFor(channel, false);
@@ -245,7 +250,7 @@ export class Publisher {
       this.#journal.hasSpaceFor?.(bytes) !== false;
     if (hasSpace) return this.handlePlain(channel, subject, message, true);
     this.flush();
-    if (this.#waitingBytes > this.#allowance.most) return false;
+    if (this.#waitingBytes > this.share * this.#allowance.most) return false;
     this.#queue.batchFor(channel, false).deletion = { writeClass: freesNothing ? "addition" : "removal" };
     const isQueued = this.handlePlain(channel, subject, message, true);
     this.flush();
@@ -254,7 +259,7 @@ export class Publisher {
 
   /** As {@link handlePlain}, for the messages of an atomic batch: they are consecutive in one operation. */
   handleAtomic(channel: string, publishes: readonly PlainPublish[]): boolean {
-    if (this.#waitingBytes + this.#queue.size > this.#allowance.most) return false;
+    if (this.#waitingBytes + this.#queue.size > this.share * this.#allowance.most) return false;
     this.inMessages += publishes.length;
     for (const { message } of publishes) this.inBytes += message.payloadEnd - message.headersStart;
     const batch = this.#queue.batchFor(channel, false);
@@ -433,7 +438,9 @@ export class Publisher {
     this.#waitingBytes -= batch.size;
     this.#queue.release(batch);
     this.batchEnded();
-    if (this.#caughtUp === undefined || this.#waitingBytes + this.#queue.size > this.#allowance.waiting / 2) return;
+    if (
+      this.#caughtUp === undefined || this.#waitingBytes + this.#queue.size > this.share * this.#allowance.waiting / 2
+    ) return;
     this.#caughtUp.resolve();
     this.#caughtUp = undefined;
   }

@@ -1,7 +1,7 @@
 /** More output for another server than a small one has memory for. */
 import assert from "node:assert/strict";
 import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { client, create, MB, put, SMALL } from "./support.ts";
+import { BUCKET, client, create, fillKeys, MB, put, SMALL } from "./support.ts";
 
 const PAYLOAD = new Uint8Array(MB / 2).fill(120);
 const HUB = { ...SMALL, config: "leafnodes { port: 7422 }" };
@@ -60,10 +60,10 @@ siteTest("a stalled route is closed when its output exceeds the memory", { ...SM
 siteTest("many publishers wait for a slow route, which loses nothing", { ...SMALL, nodes: 3 }, async (site) => {
   const [from, to] = site.followers as [SiteNode, SiteNode];
   const reader = await subscriberOn(to);
-  const writers = await Promise.all(Array.from({ length: 56 }, () => from.nats()));
-  delayWrites(from, to, (bytes) => site.sleep(bytes / 20_000));
+  const writers = await Promise.all(Array.from({ length: 80 }, () => from.nats()));
+  delayWrites(from, to, (bytes) => site.sleep(bytes / 700));
   await Promise.all(writers.map((writer) => writer.publish("data", PAYLOAD)));
-  await site.sleep(3_000);
+  await site.sleep(45_000);
   assert.equal(from.log.count(/Slow Consumer/), 0);
   for (const _ of writers) assert.equal((await reader.next()).payload.length, PAYLOAD.length);
 });
@@ -78,6 +78,26 @@ siteTest("two nodes that send each other more than a window do not deadlock", { 
     for (const { pending_size } of (await node.page("/routez")).routes) assert.ok(pending_size < 1_000);
   }
   for (const reader of readers) for (const _ of writers) await reader.next();
+});
+
+siteTest("a leader with a full budget holds fewer publishes from a route", { ...SMALL, nodes: 3 }, async (site) => {
+  const nats = await client(site.followers[0]!);
+  await create(nats, "S", { subjects: ["s"] });
+  await create(nats, "K", BUCKET);
+  await nats.subscribe("acks");
+  const storedOfBurst = async () => {
+    const resume = site.stallDisks();
+    for (let i = 0; i < 24; i++) await nats.publish("s", PAYLOAD, { reply: "acks" });
+    await site.sleep(50);
+    resume();
+    let stored = 0;
+    for (let i = 0; i < 24; i++) if (!(await nats.next("acks")).payload.includes("too many publishes")) stored++;
+    return stored;
+  };
+  assert.equal(await storedOfBurst(), 24);
+  await fillKeys(nats, /memory/);
+  const stored = await storedOfBurst();
+  assert.ok(stored >= 16 && stored < 20, `${stored} are stored`);
 });
 
 for (const operation of ["DIRECT.GET", "STREAM.MSG.GET"]) {

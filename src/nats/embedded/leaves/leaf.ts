@@ -290,6 +290,10 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return !isFull;
   }
 
+  get isCrowded(): boolean {
+    return this.server.peerOutput.isCrowded && this.#keepsUp;
+  }
+
   /** Publishers are slowed down for a fast line only. A slow line must not hold up local clients. */
   get #keepsUp(): boolean {
     const { writingSince } = this.outbox;

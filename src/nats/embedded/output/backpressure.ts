@@ -16,6 +16,8 @@ export interface Consumer {
   readonly outbox: Outbox;
   /** The start time of the write that publishers last waited for in vain; 0 if they never did. */
   stuckWrite: number;
+  /** Whether further large messages must stay in their publishers' sockets. Only a connection to a server has it. */
+  readonly isCrowded?: boolean;
 }
 
 /**
@@ -51,6 +53,11 @@ export async function caughtUp(consumer: Consumer, clock: Clock, maxPending: num
       resolve();
     });
   });
+}
+
+/** As {@link caughtUp}, and waits for as long as the consumer is crowded and keeps reading. */
+export async function uncrowded(consumer: Consumer, clock: Clock, maxPending: number): Promise<void> {
+  while (consumer.isCrowded && isFarBehind(consumer, maxPending)) await caughtUp(consumer, clock, maxPending);
 }
 
 /** Resolves with `ready`, or after the longest time that a publisher waits. */

@@ -3,7 +3,7 @@
  * Knows bytes and time.
  * Must not know protocols, or who the peer is.
  */
-export { caughtUp, type Consumer, isFarBehind, readyInTime, slowDown } from "./backpressure.ts";
+export { caughtUp, type Consumer, isFarBehind, readyInTime, slowDown, uncrowded } from "./backpressure.ts";
 export { drain } from "./drain.ts";
 export { Outbox, STALLED } from "./outbox.ts";
 export { PeerOutput } from "./peer_output.ts";

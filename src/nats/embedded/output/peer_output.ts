@@ -10,7 +10,7 @@ import type { Outbox, OutputTotal } from "./outbox.ts";
 const TIMES_FREE = 3;
 /** This much output is admitted whatever the others hold. */
 const RESERVED = 16 * 1024;
-const CROWDED = 1 / 4;
+const CROWDED = 1 / 16;
 
 export class PeerOutput implements OutputTotal {
   bytes = 0;
@@ -25,7 +25,7 @@ export class PeerOutput implements OutputTotal {
     return outbox.pending + size <= RESERVED || outbox.memory < TIMES_FREE * (this.#limit() - this.bytes);
   }
 
-  /** Whether further large messages should stay in their publishers' sockets. */
+  /** Whether those who can wait should add no large messages. */
   get isCrowded(): boolean {
     return this.bytes > CROWDED * this.#limit();
   }

@@ -119,6 +119,10 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
     return this.stream.isResumable && this.stream.silence > SILENCE_MAX;
   }
 
+  get isCrowded(): boolean {
+    return this.server.peerOutput.isCrowded;
+  }
+
   get pendingBytes(): number {
     return this.outbox.pending;
   }

@@ -24,6 +24,7 @@ interface StreamHost {
   readonly slabs: Slabs;
   readonly clock: Clock;
   readonly limits: { readonly maxUnconfirmed: number };
+  readonly memory: { readonly inFlightShare: number };
 }
 
 export class RouteStream implements Connection {
@@ -35,7 +36,7 @@ export class RouteStream implements Connection {
   #reportedAt: Millis = 0;
   readonly #sent: SentBytes;
   /** The limit on unconfirmed bytes. It exceeds {@link MUCH}, at which the peer confirms by itself. */
-  readonly #window: number;
+  readonly #window: () => number;
   /** The position up to which the peer has confirmed the bytes. */
   #confirmed = 0;
   /** Set while the window is full. Resolves after a confirmation or a change of connection. */
@@ -56,8 +57,8 @@ export class RouteStream implements Connection {
   #isResumable: boolean | undefined = undefined;
   #isClosed = false;
 
-  constructor(connection: Connection, { slabs, clock, limits }: StreamHost) {
-    this.#window = Math.max(2 * MUCH, limits.maxUnconfirmed);
+  constructor(connection: Connection, { slabs, clock, limits, memory }: StreamHost) {
+    this.#window = () => Math.max(2 * MUCH, memory.inFlightShare * limits.maxUnconfirmed);
     this.#connection = connection;
     this.#clock = clock;
     this.#sent = new SentBytes(slabs);
@@ -112,7 +113,7 @@ export class RouteStream implements Connection {
 
   write(bytes: Uint8Array): Promise<void> {
     if (this.#isResumable === false) return this.#connection.write(bytes);
-    if (this.isResumable && !this.#isClosed && this.#sent.end - this.#confirmed > this.#window) {
+    if (this.isResumable && !this.#isClosed && this.#sent.end - this.#confirmed > this.#window()) {
       this.#windowChanged = Promise.withResolvers();
       return this.#windowChanged.promise.then(() => this.write(bytes));
     }

@@ -21,8 +21,15 @@ function connection(taken: { bytes: number }): Connection {
   };
 }
 
+/** Its window has two megabytes. */
+const host = {
+  slabs: new Slabs(),
+  clock: new VirtualClock(),
+  limits: { maxUnconfirmed: 4 * MB },
+  memory: { inFlightShare: 1 / 2 },
+};
+
 Deno.test("at most two megabytes are unconfirmed, and a new connection resends them", async () => {
-  const host = { slabs: new Slabs(), clock: new VirtualClock(), limits: { maxUnconfirmed: 2 * MB } };
   const [first, second] = [{ bytes: 0 }, { bytes: 0 }];
   const stream = new RouteStream(connection(first), host);
   stream.isResumable = true;
@@ -46,7 +53,6 @@ Deno.test("at most two megabytes are unconfirmed, and a new connection resends t
 });
 
 Deno.test("the unconfirmed end of a message that exceeds the window blocks nothing", async () => {
-  const host = { slabs: new Slabs(), clock: new VirtualClock(), limits: { maxUnconfirmed: 2 * MB } };
   const taken = { bytes: 0 };
   const stream = new RouteStream(connection(taken), host);
   stream.isResumable = true;
@@ -57,7 +63,6 @@ Deno.test("the unconfirmed end of a message that exceeds the window blocks nothi
 });
 
 Deno.test("a confirmation passes a full window, but not the handshake", async () => {
-  const host = { slabs: new Slabs(), clock: new VirtualClock(), limits: { maxUnconfirmed: 2 * MB } };
   const [taken, into] = [{ bytes: 0 }, new Uint8Array(MB)];
   const stream = new RouteStream({ ...connection(taken), read: () => Promise.resolve(MB) }, host);
   stream.isResumable = true;

@@ -55,6 +55,10 @@ export class InputMeter implements FrameHolder {
     return this.#phase === "frames";
   }
 
+  get hasReservation(): boolean {
+    return this.isReserving && this.#own > 0;
+  }
+
   /** Whether the connection waits for memory. */
   get isWaiting(): boolean {
     return this.#granted !== undefined;
@@ -68,7 +72,10 @@ export class InputMeter implements FrameHolder {
   received(count: number): void {
     this.isReading = false;
     this.#received += count;
-    if (this.isReserving && this.#own > 0) this.#limits.frameMemory.received(count);
+    // A route reserves nothing, but its large reads become garbage as quickly.
+    if (this.hasReservation || (this.#phase === "unlimited" && count >= SMALL_FRAME / 4)) {
+      this.#limits.frameMemory.received(count);
+    }
   }
 
   beginLogin(): void {

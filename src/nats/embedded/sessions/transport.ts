@@ -17,6 +17,7 @@ import {
   readyInTime,
   type Slabs,
   type Turn,
+  uncrowded,
 } from "../output/mod.ts";
 import type { CloseQueue } from "./close_queue.ts";
 import { type InputLimits, InputMeter } from "./input_meter.ts";
@@ -174,7 +175,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
 
   /** Serves the connection until it closes. */
   protected async serve(): Promise<void> {
-    const { clock, memory, peerOutput } = this.server;
+    const { clock, memory, limits } = this.server;
     const base = memoryOfConnection(this.connection);
     const buffer = new ReadBuffer(this.#buffers);
     const budget = new ReadBudget(clock);
@@ -213,7 +214,9 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         this.#changes = 0;
         // The frame keeps its reservation meanwhile, which holds back the large messages of other connections too.
         if (this.heldBack !== undefined) await this.#waitForCapacity(this.heldBack);
-        if (this.congested !== undefined && peerOutput.isCrowded) await this.#waitForConsumer(this.congested);
+        if (this.congested?.isCrowded && meter.hasReservation) {
+          await uncrowded(this.congested, clock, limits.maxPending);
+        }
         if (meter.isBeforeLogin && !this.isUnauthenticated) meter.endLogin(this.#buffers.isReserved);
         const wanted = meter.mayAnticipate(this.frameLength)
           ? this.frameLength
