@@ -5,6 +5,8 @@ export const Text = {
   invalidConnectRequest: "stan: invalid connection request",
   invalidClientId: "stan: invalid clientID: only alphanumeric and `-` or `_` characters allowed",
   clientIdRegistered: "stan: clientID already registered",
+  /** The text of the clients' own timeout. It is no refusal: the outcome is unknown. */
+  publishAckTimeout: "stan: publish ack timeout",
   invalidPublishRequest: "stan: invalid publish request",
   invalidSubscribeRequest: "stan: invalid subscription request",
   clientIdMissing: "stan: clientID missing",

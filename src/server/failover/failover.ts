@@ -15,6 +15,7 @@ import { clientRequests, type RequestHandlers } from "../stan/mod.ts";
 import { DecisionTracker } from "./decision_tracker.ts";
 import { pingSubject } from "../../protocol/subjects/subjects.ts";
 import { LeaderlessPings } from "./leaderless_pings.ts";
+import { OutageTimeouts } from "./outage_timeouts.ts";
 import { PublishReplay, type TakeLate } from "./publish_replay.ts";
 import type { RecentPublishes } from "./recent_publishes.ts";
 import { repeatAcks } from "./repeated_acks.ts";
@@ -30,6 +31,7 @@ export class Failover {
   readonly #decisions: DecisionTracker;
   readonly #publishes: PublishReplay;
   readonly #requests: StanReplay;
+  readonly #timeouts: OutageTimeouts;
   readonly #startedAt: Millis;
   #pings: LeaderlessPings | undefined;
   #followsLeader = false;
@@ -63,6 +65,7 @@ export class Failover {
     this.#decisions = new DecisionTracker(ledger, clock);
     const stored = this.#decisions.publishes;
     this.#publishes = new PublishReplay({ clock, publisher, stored, ledger, maxBytes: deps.keptBytes });
+    this.#timeouts = new OutageTimeouts(bus, () => this.#publishes.stanPublishes);
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
     this.#requests = new StanReplay({ clock, ledger, connectionOf });
   }
@@ -82,8 +85,9 @@ export class Failover {
     const { publisher } = this.#handlers;
     this.#subscribeToPublishes = () =>
       this.#bus.subscribe(`${info.publish}.>`, (message) => {
-        if (this.#decisions.isLeading) publisher.handle(message);
-        else this.#publishes.keep(message);
+        if (this.#decisions.isLeading) return publisher.handle(message);
+        this.#publishes.keep(message);
+        if (this.#timeouts.isRecording) this.#timeouts.record(message, this.#clock.now());
       });
     this.#pings = new LeaderlessPings(this.#bus, this.#machine, pingSubject(info));
     this.#publishing = this.#subscribeToPublishes();
@@ -114,8 +118,10 @@ export class Failover {
 
   /** Called about once per second. */
   maintain(): void {
-    this.#pings?.maintain(this.#followsLeader || this.#decisions.isLeading, this.#clock.now());
-    this.#publishes.maintain();
+    const [hasLeader, now] = [this.#followsLeader || this.#decisions.isLeading, this.#clock.now()];
+    this.#pings?.maintain(hasLeader, now);
+    this.#timeouts.maintain(hasLeader, now);
+    this.#publishes.maintain(this.#handlers.publisher.share);
     this.#requests.maintain();
     this.#decisions.maintain();
   }

@@ -1,6 +1,6 @@
 /** Clusters on slow lines, and STAN clients while a cluster has no leader. */
 import assert from "node:assert/strict";
-import { ConnectRequest, Ping } from "../../../src/protocol/messages/client_messages.ts";
+import { ConnectRequest, Ping, PubAck, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
 import { type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import type { NatsWire } from "../../support/nats/nats_wire.ts";
 
@@ -62,3 +62,40 @@ siteTest("nodes on a slow line stop dialing each other", { nodes: 3 }, async (si
   await site.sleep(40_000);
   assert.equal(site.net.port(), port + 1);
 });
+
+siteTest("a returned quorum ends the STAN publishes that are too old for a replay", { nodes: 3 }, async (site) => {
+  const [survivor, others] = [site.leader!, site.followers];
+  const wire = await connectStan(survivor, "one");
+  const [prefix] = /_STAN\.pub\.[\w-]+/.exec((await wire.next()).payload)!;
+  const publish = (guid: string) => {
+    const request = PubMsg.encode({ clientId: "me", connId: bytesOf("one"), guid, subject: "a", data: bytesOf("1") });
+    return wire.publish(`${prefix}.a`, request, { reply: "one.ack" });
+  };
+  const acks = () => wire.messages.splice(0).map(({ payload }) => PubAck.decode(bytesOf(payload)));
+  for (const node of others) node.kill();
+  for (const [guid, pause] of [["in flight", 1_200], ["early", 5_000], ["middle", 9_000], ["young", 10]] as const) {
+    await publish(guid);
+    await site.sleep(pause);
+  }
+  assert.deepEqual(acks(), []);
+  others[0]!.start();
+  await site.until(() => survivor.leads);
+  await site.sleep(2_000);
+  assert.deepEqual(acks().map(({ guid, error }) => `${guid}: ${error}`).sort(), [
+    "early: stan: publish ack timeout",
+    "in flight: ",
+    "middle: stan: publish ack timeout",
+    "young: ",
+  ]);
+});
+
+for (const request of ["STREAM.INFO.S", "STREAM.CREATE.T"]) {
+  siteTest(`a leader that loses its quorum ends a waiting ${request}`, { nodes: 3 }, async (site) => {
+    const nats = await site.leader!.nats();
+    await nats.api("STREAM.CREATE.S", { name: "S" });
+    for (const node of site.followers) node.kill();
+    const began = site.clock.now();
+    assert.equal((await nats.api(request, {})).error.err_code, 10008);
+    assert.ok(site.clock.now() - began < 5_000);
+  });
+}

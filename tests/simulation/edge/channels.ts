@@ -23,6 +23,7 @@ export class Channels {
       PubMsg.encode({ clientId, guid: `${++this.#count}`, subject, data }),
     );
     const error = ack && PubAck.decode(ack).error;
+    if (error === "stan: publish ack timeout") return undefined;
     // The client replies to no heartbeat.
     if (error?.includes("invalid publish request")) this.#session = undefined;
     return error === undefined ? undefined : error === "" ? {} : { error: { description: error } };

@@ -260,6 +260,8 @@ export class SimulatedClient<Bus extends ClientBus = MemoryBus> {
   #acknowledged(message: Inbound): void {
     if (message.noResponders) return;
     const { guid, error } = PubAck.decode(message.buffer, message.payloadStart, message.payloadEnd);
+    // The outcome is unknown, as after this client's own timeout.
+    if (error === "stan: publish ack timeout") return;
     if (error !== "") this.#told(`${guid} refused: ${error}`);
     this.#waiting.get(guid)?.(error === "" ? "acked" : "refused");
   }

@@ -291,8 +291,11 @@ export class Api {
   }
 
   #dispatch(operation: ApiOperation, request: ApiRequest): void {
-    if (this.#isLeading) void this.#handle(operation, request);
-    else this.#keep(operation, request);
+    if (!this.#isLeading) return this.#keep(operation, request);
+    if (!this.#deps.clustered) return void this.#handle(operation, request);
+    // A deposed leader holds what it has not begun as any follower does, because no other node may be left to end it.
+    const at = this.#deps.clock.now();
+    void this.#handle(operation, request, () => this.#keep(operation, request, at));
   }
 
   /** Returns whether this node has claimed the request. It then either replies or passes it on, but never both. */
@@ -315,8 +318,8 @@ export class Api {
     return true;
   }
 
-  #keep(operation: ApiOperation, request: ApiRequest): void {
-    const held = { operation, request, at: this.#deps.clock.now() };
+  #keep(operation: ApiOperation, request: ApiRequest, at = this.#deps.clock.now()): void {
+    const held = { operation, request, at };
     const { lasting } = operation;
     if (!this.#deps.clustered) this.#held.keepOnly(held);
     else if (lasting === undefined) this.#held.keep(held);
