@@ -29,6 +29,8 @@ const LEFT_OUT = ["pg-native", "bufferutil", "utf-8-validate", "*.json"].map((na
 const OPTIONS = [
   "--quiet",
   "--platform=deno",
+  // Stack traces keep only the names of public methods. `--keep-names` would redefine a property of every function and
+  // closure, which costs 6 % of a publish's CPU time and 4 MB.
   "--minify",
   // deno.json enables lazy dynamic imports, whose modules older bundlers then miss.
   "--no-config",
@@ -65,14 +67,8 @@ async function makeDriver(name: string, path: string): Promise<void> {
 }
 
 async function bundle(...args: string[]): Promise<void> {
-  const { success, stderr } = await bundler([...OPTIONS, ...await namesOption(), ...args]);
+  const { success, stderr } = await bundler([...OPTIONS, ...args]);
   if (!success) throw new Error(`${args.join(" ")} cannot be bundled: ${new TextDecoder().decode(stderr)}`);
-}
-
-/** Keeps function names if the bundler supports it, so that stack traces stay readable. */
-async function namesOption(): Promise<string[]> {
-  const { stdout } = await bundler(["--help"]);
-  return new TextDecoder().decode(stdout).includes("--keep-names") ? ["--keep-names"] : [];
 }
 
 function bundler(args: readonly string[]): Promise<Deno.CommandOutput> {
