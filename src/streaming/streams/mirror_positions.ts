@@ -42,12 +42,16 @@ export interface Copied {
 }
 
 /** Encodes the mark that a copied message has in place of a STAN message's guid. */
-export function copyMark({ origin, after, sequence, time, counterSource }: Copied): Uint8Array {
+export function copyMark(
+  { origin, after, sequence, time, counterSource }: Copied,
+  encode = (text: string): Uint8Array => new TextEncoder().encode(text),
+): Uint8Array {
   const counter = counterSource === undefined ? "" : ` ${counterSource.stream} ${counterSource.subject}`;
-  return new TextEncoder().encode(`${after} ${sequence}${time === undefined ? "" : `/${time}`} ${origin}${counter}`);
+  return encode(`${after} ${sequence}${time === undefined ? "" : `/${time}`} ${origin}${counter}`);
 }
 
 const decoder = new TextDecoder();
+const MARK = /^([^ ]*) ([^ /]*)(?:\/([^ ]*))? ([^ ]*)(?: ([^ ]*) ([^ ]*))?/;
 
 /** Returns `undefined` if message `i` was not copied from another stream. */
 export function copiedAt(messages: PackedMessages, i: number): Copied | undefined {
@@ -55,9 +59,13 @@ export function copiedAt(messages: PackedMessages, i: number): Copied | undefine
   const { bytes, bounds } = messages;
   const mark = i * MARKS;
   const text = decoder.decode(bytes.subarray(bounds[mark + 1]!, bounds[mark + 2]!));
-  const [after, place = "", origin = "", stream, subject = ""] = text.split(" ");
-  const [sequence = NaN, time] = place.split("/").map(Number);
-  const copied = { origin, after: Number(after), sequence, time };
+  const [, after, sequence, time, origin = "", stream, subject = ""] = MARK.exec(text) ?? [];
+  const copied = {
+    origin,
+    after: Number(after),
+    sequence: Number(sequence),
+    time: time === undefined ? undefined : Number(time),
+  };
   return stream === undefined ? copied : { ...copied, counterSource: { stream, subject } };
 }
 

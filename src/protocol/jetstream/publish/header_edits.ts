@@ -14,6 +14,7 @@ const NO_HEADERS = encoder.encode("NATS/1.0\r\n\r\n");
  * Returns `headers` itself if nothing changes, and an empty block if only the version line would be left.
  */
 export function editHeaders(headers: Uint8Array, dropped: readonly string[], added = ""): Uint8Array {
+  if (headers.length === 0 && added === "") return headers;
   const text = decoder.decode(headers);
   if (added === "" && !dropped.some((prefix) => text.includes(`\n${prefix}`))) return headers;
   const block = headers.length === 0 ? NO_HEADERS : headers;

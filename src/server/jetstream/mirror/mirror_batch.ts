@@ -1,5 +1,6 @@
 /** Turns messages of an origin stream into the publish operations of a mirror or source. */
 import { joined } from "../../../protocol/bytes/bytes.ts";
+import { borrowedBytesOf } from "../../../protocol/bytes/text.ts";
 import {
   type CounterSource,
   editHeaders,
@@ -80,7 +81,7 @@ export class BatchBuilder {
         if (packer.count === 0) time = message.time;
         if (missing > 0 && !this.isExact) {
           for (; after + 1 < message.sequence && entries < ENTRIES_MAX; after++, entries++) {
-            this.#add(NONE, { payload: NONE, data: 0 }, { after, sequence: after + 1 });
+            this.#add(NONE, { payload: NONE, data: 0 }, { origin: this.#key, after, sequence: after + 1 });
           }
           // Placeholders have an operation of their own, in which the time does not advance.
           this.#close(operations, time);
@@ -88,6 +89,7 @@ export class BatchBuilder {
         }
       }
       this.#add(this.#subjectOf(message), content, {
+        origin: this.#key,
         after,
         sequence: message.sequence,
         time: this.isExact ? microsFromNanos(message.time) : undefined,
@@ -114,8 +116,8 @@ export class BatchBuilder {
     return stream === undefined ? undefined : { stream, subject: decoder.decode(subject) };
   }
 
-  #add(subject: Uint8Array, { payload, data }: Content, place: Omit<Copied, "origin">): void {
-    const mark = copyMark({ ...place, origin: this.#key });
+  #add(subject: Uint8Array, { payload, data }: Content, place: Copied): void {
+    const mark = copyMark(place, borrowedBytesOf);
     packer.addPlain(
       subject,
       payload,

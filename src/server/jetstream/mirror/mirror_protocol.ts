@@ -221,21 +221,24 @@ export function isNameConflict({ err_code, description }: ApiError): boolean {
     /can not be updated|already (exists|in use)/.test(description);
 }
 
+/** The stream, the consumer, the number of deliveries, and four further numbers. */
+const DELIVERY = String.raw`([^.]*)\.([^.]*)\.[^.]*` + String.raw`\.(\d{1,19})`.repeat(4);
+const SHORT_ACK = new RegExp(String.raw`^(?:[^.]*\.){2}${DELIVERY}$`);
+const LONG_ACK = new RegExp(String.raw`^(?:[^.]*\.){4}${DELIVERY}(?:\.|$)`);
+
 /** The long form of an ack subject has a domain and an account before the stream, and may end with more tokens. */
 export function deliveryIn(ackSubject: string): DeliveryInfo | undefined {
-  const tokens = ackSubject.split(".");
-  const from = tokens.length > 9 ? 7 : 5;
-  const numbers = tokens.slice(from, from + 4);
-  if (numbers.length < 4 || !numbers.every((token) => /^\d{1,19}$/.test(token))) return undefined;
-  const [sequence, number, time, pending] = numbers as [string, string, string, string];
-  const info = {
-    stream: tokens[from - 3] ?? "",
-    consumer: tokens[from - 2] ?? "",
-    sequence: Number(sequence),
-    number: Number(number),
-    pending: Number(pending),
+  const parts = SHORT_ACK.exec(ackSubject) ?? LONG_ACK.exec(ackSubject);
+  const sequence = Number(parts?.[3]);
+  if (parts === null || !Number.isSafeInteger(sequence)) return undefined;
+  return {
+    stream: parts[1] ?? "",
+    consumer: parts[2] ?? "",
+    sequence,
+    number: Number(parts[4]),
+    time: BigInt.asIntN(64, BigInt(parts[5] ?? 0)),
+    pending: Number(parts[6]),
   };
-  return Number.isSafeInteger(info.sequence) ? { ...info, time: BigInt.asIntN(64, BigInt(time)) } : undefined;
 }
 
 export interface Status {

@@ -174,8 +174,14 @@ export class MirrorSession {
       this.#doubled ??= new DoubledDeliveries(this.#consumer, (name) => void client.deleteConsumer(name));
     }
     if (this.#doubled?.isSurplus(reply, info.consumer) === true) return;
+    const { stream, consumer, sequence, number, time, pending } = info;
     this.#handle({
-      ...info,
+      stream,
+      consumer,
+      sequence,
+      number,
+      time,
+      pending,
       subject: buffer.slice(subjectStart, subjectEnd),
       payload: buffer.slice(headersStart, payloadEnd),
       data: payloadStart - headersStart,
