@@ -61,9 +61,12 @@ siteTest("many publishers wait for a slow route, which loses nothing", { ...SMAL
   const [from, to] = site.followers as [SiteNode, SiteNode];
   const reader = await subscriberOn(to);
   const writers = await Promise.all(Array.from({ length: 80 }, () => from.nats()));
-  delayWrites(from, to, (bytes) => site.sleep(bytes / 700));
+  delayWrites(from, to, (bytes) => site.sleep(bytes / 350));
   await Promise.all(writers.map((writer) => writer.publish("data", PAYLOAD)));
-  await site.sleep(45_000);
+  for (let second = 0; second < 45; second++) {
+    await site.sleep(1_000);
+    for (const { pending_size: bytes } of (await from.page("/routez")).routes) assert.ok(bytes < 7 * MB, `${bytes}`);
+  }
   assert.equal(from.log.count(/Slow Consumer/), 0);
   for (const _ of writers) assert.equal((await reader.next()).payload.length, PAYLOAD.length);
 });

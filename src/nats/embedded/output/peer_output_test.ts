@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../../ports/network.ts";
+import { uncrowded } from "./backpressure.ts";
 import { Outbox } from "./outbox.ts";
 import { PeerOutput } from "./peer_output.ts";
 import { LARGE_SLAB, Slabs } from "./slabs.ts";
@@ -10,10 +11,10 @@ const LIMIT = 4_000_000, LARGEST = 200_000;
 const BYTES = new Uint8Array(LARGEST);
 
 /** Its socket takes one write for each call of `read`. */
-function peerOf(total: PeerOutput, slabs = new Slabs()) {
+function peerOf(total: PeerOutput, slabs = new Slabs(), clock = new VirtualClock()) {
   let written = () => {};
   const write = (_: Uint8Array) => new Promise<void>((resolve) => written = resolve);
-  const outbox = new Outbox({ write } as Connection, slabs, new VirtualClock(), { writeFailed() {} });
+  const outbox = new Outbox({ write } as Connection, slabs, clock, { writeFailed() {} });
   outbox.countIn(total);
   const send = (size: number) => {
     if (!total.admits(outbox, size)) return false;
@@ -56,4 +57,17 @@ Deno.test("a connection that keeps up gets small messages when the others have t
   const admitted = Array.from({ length: 30 }, () => peerOf(total).send(LARGEST)).filter(Boolean);
   assert.equal(admitted.length, LIMIT / LARGEST);
   assert.ok(peerOf(total).send(1_000));
+});
+
+Deno.test("a publisher waits for a crowded connection until that stops reading", async () => {
+  const clock = new VirtualClock();
+  await clock.advance(1);
+  const { outbox, send, read } = peerOf(new PeerOutput(() => LIMIT), new Slabs(), clock);
+  while (send(LARGEST));
+  let isWaiting = true;
+  void uncrowded({ outbox, closed: false, stuckWrite: 0, isCrowded: true }, clock, LIMIT).then(() => isWaiting = false);
+  for (let second = 0; second < 7; second++) await clock.advance(1_000).then(read);
+  assert.ok(isWaiting);
+  await clock.advance(4_000);
+  assert.ok(!isWaiting);
 });
