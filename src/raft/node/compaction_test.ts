@@ -260,7 +260,8 @@ Deno.test("a tenth of all messages is lost, and a fresh node gets snapshot and m
   await cluster.clock.advance(500);
   cluster.net.loses = (from, to) => (from[0] === "d" || to[0] === "d") && cluster.random.chance(0.1);
   const fresh = cluster.add("d", small);
-  await cluster.clock.until(() => fresh.replica.messages.length >= 300, 60_000);
+  // Each lost piece doubles the timeout, up to 40 s.
+  await cluster.clock.until(() => fresh.replica.messages.length >= 300, 10 * 40_000);
   cluster.net.loses = () => false;
   await cluster.untilEqual(10_000);
   assert.deepEqual(fresh.replica.messages, leader.replica.messages);
