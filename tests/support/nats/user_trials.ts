@@ -38,7 +38,7 @@ function user(
   { nats = FREE as object, more = {}, signs = true, of = by, key = createUser() } = {},
 ): void {
   const issuer = of === by ? {} : { issuer_account: of.getPublicKey() };
-  const jwt = token(by, key, "user", { ...nats, ...issuer }, { name: "ann", ...more });
+  const jwt = token(by, key, "user", { ...nats, ...issuer }, { name: "ann", iat: now, ...more });
   trials.push({ name, jwt, user: key, signs, denied });
 }
 
