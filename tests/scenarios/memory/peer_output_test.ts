@@ -47,6 +47,24 @@ siteTest("a stalled leaf connection drops what exceeds the memory, and then goes
   assert.equal(leaf.log.count(/ 6 messages were left out/), 1);
 });
 
+siteTest("a hub holds a payload once for all of its slow leaf nodes", HUB, async (site) => {
+  const [hub, readers, opened] = [site.leader!, [], Promise.withResolvers<void>()];
+  for (let i = 0; i < 8; i++) {
+    const remote = `{ url: "nats://${hub.host}", compression: ${i % 2 === 0 ? "off" : "s2_fast"} }`;
+    const leaf = await site.startOther(`leaf${i}`, `leafnodes { remotes: [${remote}] }`);
+    await site.until(async () => (await hub.page("/leafz")).leafnodes === i + 1);
+    readers.push(await subscriberOn(leaf));
+    delayWrites(hub, leaf, () => opened.promise);
+  }
+  const writer = await hub.nats();
+  const payloads = Array.from({ length: 12 }, (_, i) => `${i}`.padEnd(PAYLOAD.length, "x"));
+  for (const payload of payloads) await writer.publish("data", payload, { reply: "back" });
+  await writer.flush();
+  assert.equal(hub.log.count(/left out/), 0);
+  opened.resolve();
+  for (const reader of readers) for (const payload of payloads) assert.ok((await reader.next()).payload === payload);
+});
+
 siteTest("a stalled route is closed when its output exceeds the memory", { ...SMALL, nodes: 3 }, async (site) => {
   const [from, to] = site.followers as [SiteNode, SiteNode];
   await subscriberOn(to);

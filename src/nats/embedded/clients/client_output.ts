@@ -49,18 +49,13 @@ function shareMessage(outbox: Outbox, subscription: NatsSubscription, message: M
   const { subjectStart, subjectEnd, shownStart, shownEnd, replyStart, replyEnd, headerSize } = message;
   const names = Math.max(subjectEnd - subjectStart, shownEnd - shownStart) + replyEnd - replyStart;
   const dataStart = message.payloadStart + headerSize;
-  outbox.reserve(names + subscription.sidBytes.length + headerSize + sizesLengthOf(message) + EXTRA_BYTES);
+  outbox.reserve(names + subscription.sidBytes.length + headerSize + EXTRA_BYTES);
   const at = writePrefix(subscription, message, withHeader, outbox.buffer, outbox.length);
   outbox.length = writeTail(message, withHeader, outbox.buffer, at, dataStart) - LINE_END.length;
   const data = message.payload.subarray(dataStart, message.payloadEnd);
   if (outbox.shares(data.length)) outbox.share(data);
   else outbox.write(data);
   outbox.write(LINE_END);
-}
-
-/** A publisher may spell a size with any number of leading zeros. */
-function sizesLengthOf({ sizeStart, sizeEnd, headerSizeStart, headerSizeEnd }: Message): number {
-  return sizeEnd - sizeStart + headerSizeEnd - headerSizeStart;
 }
 
 function writePrefix(

@@ -262,7 +262,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     const { maxPending } = this.server.limits;
     if (!this.#fits(message, maxPending)) return false;
     if (takesProvenance) writeProvenance(this.outbox, message);
-    writePeerMessage(this.outbox, VERBS, message, queues, headers);
+    const isShared = this.server.peerOutput.shares(this.outbox, message.size - message.headerSize);
+    writePeerMessage(this.outbox, VERBS, message, queues, headers, isShared);
     this.received(message.size);
     this.#keepalive.queued(message.size + LINE_SIZE);
     if (!this.outbox.dirty) this.server.turn.mark(this.outbox);

@@ -7,8 +7,7 @@ import type { Connection } from "../../../ports/network.ts";
 import { copyBytes } from "../../../protocol/bytes/bytes.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { LARGE_SLAB, type Slabs } from "./slabs.ts";
-import { assert } from "../../../protocol/assert.ts";
-import { SHARED_FROM, type SharedPayload } from "./shared_payloads.ts";
+import { SHARED_FROM, type SharedPayload, type SharedPayloads } from "./shared_payloads.ts";
 
 const empty = new Uint8Array(0);
 /** A shared payload is written in parts of this size, because TLS and WebSocket copy each write. */
@@ -25,6 +24,8 @@ interface Full {
   readonly length: number;
   /** The unused end of a buffer that the next frame did not fit into. */
   readonly slack?: number;
+  /** Set if the bytes end the frame of a shared payload. */
+  readonly endsFrame?: true;
   /** Set if the bytes are a shared payload, with how many of them are written or being written. */
   readonly shared?: { readonly payload: SharedPayload; taken: number } | undefined;
 }
@@ -34,9 +35,11 @@ export interface OutboxOwner {
   writeFailed(error: unknown): void;
 }
 
-/** The sum of the memory of several outboxes, which they keep up to date. */
+/** The memory of several outboxes, which they keep up to date. */
 export interface OutputTotal {
-  bytes: number;
+  /** The sum of {@link Outbox.memory}. */
+  unshared: number;
+  readonly payloads: SharedPayloads;
 }
 
 export class Outbox {
@@ -97,10 +100,14 @@ export class Outbox {
     this.#count();
   }
 
+  get #payloads(): SharedPayloads {
+    return (this.#total ?? this.#slabs).payloads;
+  }
+
   #count(): void {
     if (this.#total === undefined) return;
     const memory = this.#closed ? 0 : this.memory;
-    this.#total.bytes += memory - this.#counted;
+    this.#total.unshared += memory - this.#counted;
     this.#counted = memory;
   }
 
@@ -119,18 +126,28 @@ export class Outbox {
     return size >= SHARED_FROM && this.#slabs.payloads.isEnabled;
   }
 
-  /** Adds bytes that other outboxes may have too. Returns the copy that is held. Not for use with {@link writeAhead}. */
+  /** Adds bytes that other outboxes may have too. Returns the copy that is held. */
   share(bytes: Uint8Array): Uint8Array {
     if (this.#closed) return bytes;
     const { buffer, length } = this;
-    if (length > 0) this.#full.push({ slab: length <= HEAD_MAX ? buffer.slice(0, length) : buffer, length });
+    const slab = length <= HEAD_MAX ? buffer.slice(0, length) : buffer;
+    if (length > 0) this.#full.push({ slab, length, slack: slab.length - length });
+    this.#slack += slab.length - length;
     if (length > HEAD_MAX) this.buffer = empty;
-    const payload = this.#slabs.payloads.hold(bytes);
+    const payload = this.#payloads.hold(bytes);
     this.#full.push({ slab: payload.bytes, length: bytes.length, shared: { payload, taken: 0 } });
     this.length = 0;
     this.queued += length + bytes.length;
     this.#sharedBytes += bytes.length - REFERENCE_BYTES;
     return payload.bytes;
+  }
+
+  /** Adds the constant `bytes` that follow a shared payload. Only then can {@link writeAhead} find the frame's end. */
+  endFrame(bytes: Uint8Array): void {
+    if (this.#closed) return;
+    this.#full.push({ slab: bytes, length: bytes.length, endsFrame: true });
+    this.queued += bytes.length;
+    this.#count();
   }
 
   /** Switches to another stream to the same peer, after a TLS handshake. Nothing may be pending. */
@@ -151,11 +168,11 @@ export class Outbox {
     this.length = copyBytes(bytes, 0, bytes.length, this.buffer, this.length);
   }
 
-  /** Adds a whole line ahead of the full buffers. Each buffer ends with a whole frame, so no frame is split. */
+  /** Adds a whole line ahead of the full buffers. Only a shared payload splits a frame between buffers. */
   writeAhead(line: Uint8Array): void {
-    assert(this.#sharedBytes === 0, "a shared payload is the middle of a frame");
     if (this.#full.length === 0) return this.write(line);
-    this.#full.unshift({ slab: line, length: line.length });
+    const next = this.#full.findIndex(({ shared, endsFrame }) => shared === undefined && endsFrame === undefined);
+    this.#full.splice(next < 0 ? this.#full.length : next, 0, { slab: line, length: line.length });
     this.queued += line.length;
   }
 
@@ -174,7 +191,7 @@ export class Outbox {
   close(): void {
     this.#closed = true;
     for (const { shared } of [...this.#full, { shared: this.#sharing }]) {
-      if (shared !== undefined) this.#slabs.payloads.release(shared.payload);
+      if (shared !== undefined) this.#payloads.release(shared.payload);
     }
     this.#sharing = undefined;
     this.#sharedBytes = this.#slack = 0;
@@ -234,6 +251,7 @@ export class Outbox {
     if (this.buffer !== empty && this.length === 0) {
       this.#slabs.give(this.buffer);
       this.buffer = empty;
+      this.#count();
     }
   }
 
@@ -257,7 +275,7 @@ export class Outbox {
     if (taken < payload.bytes.length) return;
     this.#sharedBytes += REFERENCE_BYTES;
     this.#sharing = undefined;
-    this.#slabs.payloads.release(payload);
+    this.#payloads.release(payload);
   }
 
   #wakeAll(): void {

@@ -5,6 +5,7 @@
  * Invariant: the total exceeds the limit by at most one message, and by the small messages of connections that keep up.
  */
 import type { Outbox, OutputTotal } from "./outbox.ts";
+import { SHARED_FROM, SharedPayloads } from "./shared_payloads.ts";
 
 /** One connection alone can take three quarters of the limit. */
 const TIMES_FREE = 3;
@@ -13,16 +14,27 @@ const RESERVED = 16 * 1024;
 const CROWDED = 1 / 16;
 
 export class PeerOutput implements OutputTotal {
-  bytes = 0;
+  unshared = 0;
+  readonly payloads = new SharedPayloads();
   readonly #limit: () => number;
 
   constructor(limit: () => number) {
     this.#limit = limit;
   }
 
+  get bytes(): number {
+    return this.unshared + this.payloads.bytes;
+  }
+
+  /** Whether a payload should be shared. That is slower than a copy, so it begins when the copies of others are large. */
+  shares(outbox: Outbox, size: number): boolean {
+    return size >= SHARED_FROM && this.unshared - outbox.memory > CROWDED * this.#limit();
+  }
+
   /** Whether a message of `size` bytes may be added to an outbox that counts towards this total. */
   admits(outbox: Outbox, size: number): boolean {
-    return outbox.pending + size <= RESERVED || outbox.memory < TIMES_FREE * (this.#limit() - this.bytes);
+    const { pending, memory } = outbox;
+    return pending + size <= RESERVED || Math.max(pending, memory) < TIMES_FREE * (this.#limit() - this.bytes);
   }
 
   /** Whether those who can wait should add no large messages. */

@@ -11,9 +11,12 @@ const LIMIT = 4_000_000, LARGEST = 200_000;
 const BYTES = new Uint8Array(LARGEST);
 
 /** Its socket takes one write for each call of `read`. */
-function peerOf(total: PeerOutput, slabs = new Slabs(), clock = new VirtualClock()) {
+function peerOf(total: PeerOutput, slabs = new Slabs(), clock = new VirtualClock(), onWrite = (_: Uint8Array) => {}) {
   let written = () => {};
-  const write = (_: Uint8Array) => new Promise<void>((resolve) => written = resolve);
+  const write = (bytes: Uint8Array) => {
+    onWrite(bytes);
+    return new Promise<void>((resolve) => written = resolve);
+  };
   const outbox = new Outbox({ write } as Connection, slabs, clock, { writeFailed() {} });
   outbox.countIn(total);
   const send = (size: number) => {
@@ -70,4 +73,46 @@ Deno.test("a publisher waits for a crowded connection until that stops reading",
   assert.ok(isWaiting);
   await clock.advance(4_000);
   assert.ok(!isWaiting);
+});
+
+Deno.test("stalled connections that share payloads leave room for another", () => {
+  const total = new PeerOutput(() => LIMIT);
+  const { outbox } = peerOf(total);
+  for (let i = 0; i < 100 && total.admits(outbox, LARGEST); i++) outbox.share(BYTES.with(0, i));
+  assert.equal(Math.round(4 * total.bytes / LIMIT), 3);
+  outbox.close();
+  assert.equal(total.bytes, 0);
+});
+
+Deno.test("a line that is written ahead splits no frame, and shared payloads are counted until written", async () => {
+  const bytesOf = (text: string) => new TextEncoder().encode(text);
+  for (let seed = 1; seed <= 20; seed++) {
+    const [random, total] = [new SeededRandom(seed), new PeerOutput(() => LIMIT)];
+    const written: Uint8Array[] = [];
+    const { outbox, read } = peerOf(total, undefined, undefined, (bytes) => written.push(bytes.slice()));
+    const frames: string[] = [];
+    let pings = 0;
+    for (let step = 0; step < 200; step++) {
+      if (random.chance(0.6)) await read();
+      else if (random.chance(0.6)) {
+        outbox.writeAhead(bytesOf("PING\n"));
+        pings++;
+      } else {
+        const [head, data] = [`${step}`.padEnd(random.pick([5, 2_000])), "x".repeat(random.pick([4_000, 40_000]))];
+        frames.push(head + data);
+        if (random.chance(0.3)) outbox.write(bytesOf(`${head}${data}\n`));
+        else {
+          outbox.write(bytesOf(head));
+          outbox.share(bytesOf(data));
+          outbox.endFrame(bytesOf("\n"));
+          assert.equal(total.unshared, outbox.memory);
+        }
+      }
+      outbox.flush();
+    }
+    while (outbox.pending > 0) await read();
+    const lines = written.map((bytes) => new TextDecoder().decode(bytes)).join("").trimEnd().split("\n");
+    assert.ok(lines.filter((line) => line !== "PING").join() === frames.join(), `seed ${seed}`);
+    assert.deepEqual([lines.length, total.bytes], [frames.length + pings, 0], `seed ${seed}`);
+  }
 });

@@ -9,6 +9,7 @@ const PLUS = 43;
 const BAR = 124;
 const AT = 64;
 const ZERO = 48;
+const LINE_END = new Uint8Array([13, 10]);
 /** Space for the indicator, sizes, separators and line ends. */
 const EXTRA_BYTES = 64;
 
@@ -20,13 +21,17 @@ export interface MessageVerbs {
   readonly isExplicit?: boolean;
 }
 
-/** Queues one message. `queues` are its queue groups; `headers` tells whether the peer accepts headers. */
+/**
+ * Queues one message. `queues` are its queue groups; `headers` tells whether the peer accepts headers. With `isShared`, the data
+ * is held once for all outboxes.
+ */
 export function writePeerMessage(
   outbox: Outbox,
   verbs: MessageVerbs,
   message: Message,
   queues: readonly string[],
   headers: boolean,
+  isShared = false,
 ): void {
   const withHeader = message.headerSize > 0 && headers;
   const replySize = message.replyEnd - message.replyStart;
@@ -35,15 +40,15 @@ export function writePeerMessage(
   const verb = withHeader ? verbs.withHeader : verbs.plain;
   let names = verb.length + message.subjectEnd - message.subjectStart + replySize + shownSize;
   for (let i = 0; i < queues.length; i++) names += queues[i]!.length + 1;
-  outbox.reserve(names + message.size + EXTRA_BYTES);
+  const copiedEnd = isShared ? message.payloadStart + message.headerSize : message.payloadEnd;
+  const isVerbatim = !isShared && queues.length === 0 && message.tailStart >= 0 &&
+    (withHeader || (message.headerSize === 0 && verbs.isExplicit !== true));
+  outbox.reserve(names + copiedEnd - message.payloadStart + EXTRA_BYTES);
   const out = outbox.buffer;
   let at = copyBytes(verb, 0, verb.length, out, outbox.length);
   at = copyBytes(message.buffer, message.subjectStart, message.subjectEnd, out, at);
   out[at++] = SPACE;
-  if (
-    queues.length === 0 && message.tailStart >= 0 &&
-    (withHeader || (message.headerSize === 0 && verbs.isExplicit !== true))
-  ) {
+  if (isVerbatim) {
     // The rest is copied as the publisher wrote it.
     outbox.length = copyBytes(message.buffer, message.tailStart, message.tailEnd, out, at);
     return;
@@ -69,5 +74,9 @@ export function writePeerMessage(
     out[at++] = ZERO;
     out[at++] = SPACE;
   }
-  outbox.length = writeSizeAndPayload(message, withHeader, out, at);
+  outbox.length = writeSizeAndPayload(message, withHeader, out, at, copiedEnd);
+  if (!isShared) return;
+  outbox.length -= LINE_END.length;
+  outbox.share(message.payload.subarray(copiedEnd, message.payloadEnd));
+  outbox.endFrame(LINE_END);
 }
