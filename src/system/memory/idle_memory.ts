@@ -15,7 +15,12 @@ const BUSY = 500;
  * so this repeats, with backoff once it gains nothing.
  */
 const GROWTH = 4 * 1024 * 1024;
-const FIRST_PAUSE = 2, NEXT_PAUSE = 3, LONGEST_PAUSE = 30;
+const NEXT_PAUSE = 3, LONGEST_PAUSE = 30;
+/**
+ * V8 shrinks an idle heap within half a minute, without stopping the server. The collection here does stop it, so it comes
+ * later, and not between bursts of work.
+ */
+const FIRST_PAUSE = 4;
 /** Under constant load, freed memory is returned once per this many intervals. That takes a few milliseconds. */
 const TRIM_INTERVAL = 30;
 
@@ -31,7 +36,7 @@ export function idleCollectionOf(isClustered: boolean, cores: number): Collectio
   return isClustered && cores <= 1 ? "regular" : "last-resort";
 }
 
-/** Runs until the returned function is called. Each collection takes some tens of milliseconds. */
+/** Runs until the returned function is called. A collection of a 50 MB heap takes about 0.3 s. */
 export function returnIdleMemory(isClustered: boolean): () => void {
   const plan = new ReturnPlan();
   let before = 0;

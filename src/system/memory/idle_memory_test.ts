@@ -46,14 +46,15 @@ Deno.test("memory is returned when the server is idle and has grown, and periodi
       plan.returned(before * 1024 * 1024, held * 1024 * 1024);
       return signs[due];
     }).join("");
-  assert.equal(run(20, 10, 50), "yxyyyyyyyy", "after the start");
+  assert.equal(run(20, 10, 50), "yyyxyyyyyy", "after the start");
   held = 90;
-  assert.equal(run(9_000, 2) + run(20, 10, 80, 50), "--yxyyxyyyyy", "after much work");
+  assert.equal(run(9_000, 2) + run(20, 10, 80, 50), "--yyyxyyxyyy", "after much work");
   held = 55;
-  assert.equal(run(20, 6, 50), "yxyyyy", "after little work");
+  assert.equal(run(20, 6, 50), "yyyxyy", "after little work");
   held = 90;
-  assert.equal(run(20, 30), "yxyyyyyxyyyyyyyyyyyxyyyyyyyyyy", "what is needed is looked through ever more rarely");
+  assert.equal(run(20, 30), "yyyxyyyyyxyyyyyyyyyyyxyyyyyyyy", "what is needed is looked through ever more rarely");
   assert.equal(run(9_000, 65), `${"-".repeat(29)}f${"-".repeat(29)}f-----`, "in work that does not end");
+  assert.equal(run(20, 3) + run(9_000, 1) + run(20, 3), "yyy-yyy", "between bursts of work");
 });
 
 Deno.test("an idle cluster node with at most one core avoids the longest pause", () => {

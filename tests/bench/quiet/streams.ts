@@ -9,12 +9,12 @@ import { sleep } from "../growth/usage.ts";
 /** By unit. */
 export type Figures = Record<string, number>;
 
-/** This server returns its garbage during the first pause. The second is measured. */
-const SETTLING_SECONDS = 45, IDLE_SECONDS = 15;
+/** Both servers return their garbage during the first pause. The second is measured. */
+const SETTLING_SECONDS = 60, IDLE_SECONDS = 15;
 const SECTOR = 512;
 
 async function idleCpu(servers: Deployment): Promise<Figures> {
-  await sleep(servers.product.isOwn ? SETTLING_SECONDS * 1_000 : 5_000);
+  await sleep(SETTLING_SECONDS * 1_000);
   return { "CPU ms per second": await servers.cpuOf(() => sleep(IDLE_SECONDS * 1_000)) / IDLE_SECONDS };
 }
 
