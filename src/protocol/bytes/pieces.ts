@@ -12,14 +12,20 @@ export function pieceOf({ buffer, byteOffset, byteLength }: Uint32Array | Float6
 /** Returns pieces in order. Each has its own buffer, whose ownership passes to the caller. */
 export class PieceReader {
   readonly #pieces: Iterator<Uint8Array>;
+  #peeked: IteratorResult<Uint8Array> | undefined;
 
   constructor(pieces: Iterable<Uint8Array>) {
     this.#pieces = pieces[Symbol.iterator]();
   }
 
+  get isAtEnd(): boolean {
+    return (this.#peeked ??= this.#pieces.next()).done === true;
+  }
+
   /** Throws PiecesMissing, as do the other read methods. */
   bytes(): Uint8Array<ArrayBuffer> {
-    const { done, value } = this.#pieces.next();
+    const { done, value } = this.#peeked ?? this.#pieces.next();
+    this.#peeked = undefined;
     if (done) throw new PiecesMissing("there is no piece left");
     return value as Uint8Array<ArrayBuffer>;
   }

@@ -39,6 +39,8 @@ const HALF = 0x1_0000_0000n;
 export function readSummary(pieces: Iterable<Uint8Array>): StreamSummary | undefined {
   const reader = new PieceReader(pieces);
   try {
+    // Most streams have no summary, and an exception for each would slow the start.
+    if (reader.isAtEnd) return undefined;
     const [format, last = 0, high = 0, low = 0] = reader.numbers();
     if (format !== FORMAT && format !== FORMAT_WITH_SCHEDULES) return undefined;
     const ids = reader.bytes();

@@ -27,12 +27,14 @@ import { SparseBlock } from "./sparse_block.ts";
 export function readRun(slice: Slice, entries: Entries, maxBytes: number, checksum: Checksum | undefined): SliceBlock {
   const { words } = entries;
   const base = entryOffset(words, 0);
-  const fileSize = slice.data.file.size();
   const count = runLength(entries, base, maxBytes);
-  const end = Math.min(entryEnd(words, (count - 1) * ENTRY_WORDS), fileSize);
-  checkBounds(slice, words, fileSize);
+  const runEnd = entryEnd(words, (count - 1) * ENTRY_WORDS);
+  // An fstat costs as much as six reads, and a short read reveals a truncated file too.
+  const end = runEnd <= slice.end ? runEnd : Math.min(runEnd, slice.data.file.size());
+  checkBounds(slice, words, end);
   const data = new Uint8Array(end - base);
   const read = slice.data.file.readAt(data, base);
+  checkBounds(slice, words, base + read);
   const problemOf = (i: number) => recordProblem(data, read, base, words, i * ENTRY_WORDS, checksum);
   let good = 0;
   let problem: string | undefined;

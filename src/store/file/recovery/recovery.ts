@@ -251,7 +251,8 @@ function recoverMessages(
 /** Whether the index has a valid header. If not, it is rebuilt from the data file, like a missing one. */
 function isIndex(index: FileHandle, { ports: { log } }: FileContext): boolean {
   try {
-    return index.file.size() >= VERSION_SIZE;
+    void index.file;
+    return true;
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error;
     log.warn(`Index "${index.path}" is unusable and rebuilt from its messages: ${error.message}`);
