@@ -8,8 +8,9 @@ export { RUNTIME_ENVIRONMENT } from "../src/system/runtime_environment.ts";
  * allocation. On a large host the young generation grows to 32 MiB, and copying its survivors can take 80 ms, so it is
  * collected when half full. A maximum size would also apply to small hosts, and exceed their memory. The hundreds of
  * functions on a request's path become hot together. A busy background thread frees their compilations late, which can hold
- * 20 MB, so the main thread frees them.
+ * 20 MB, so the main thread frees them. V8's memory reducer would add two full collections to the server's own after each
+ * period of work.
  */
 export const ENGINE_FLAGS = [
-  "--v8-flags=--min-semi-space-size=16,--minor-gc-task-trigger=50,--no-incremental-marking-task,--no-maglev-destroy-on-background,--expose-gc",
+  "--v8-flags=--min-semi-space-size=16,--minor-gc-task-trigger=50,--no-incremental-marking-task,--no-maglev-destroy-on-background,--no-memory-reducer,--expose-gc",
 ] as const;

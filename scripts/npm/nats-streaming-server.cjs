@@ -43,7 +43,7 @@ const args = [
   // Otherwise the first start compiles every optional part too, which doubles its memory.
   "--unstable-lazy-dynamic-imports",
   // As in scripts/engine_flags.ts.
-  "--v8-flags=--min-semi-space-size=16,--minor-gc-task-trigger=50,--no-incremental-marking-task,--no-maglev-destroy-on-background,--expose-gc",
+  "--v8-flags=--min-semi-space-size=16,--minor-gc-task-trigger=50,--no-incremental-marking-task,--no-maglev-destroy-on-background,--no-memory-reducer,--expose-gc",
   join(__dirname, "../../cli.ts"),
   ...process.argv.slice(2),
 ];

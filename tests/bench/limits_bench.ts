@@ -16,7 +16,7 @@ const SIZES = { "64": [1, 64], "128": [1, 128], "cluster": [3, 128] } as const;
 /** Together they are more than a snapshot leaves in the log. */
 const OVERWRITES = 400, LARGE_VALUE = new Uint8Array(400_000);
 /** An idle server has collected its garbage after this long. */
-const IDLE_TIME = 45_000;
+const IDLE_TIME = 60_000;
 const ESTIMATE_ERROR = 0.25;
 const USED = "nss_memory_used_bytes", APPLIED = "nss_raft_applied_index";
 

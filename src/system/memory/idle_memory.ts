@@ -16,10 +16,7 @@ const BUSY = 500;
  */
 const GROWTH = 4 * 1024 * 1024;
 const NEXT_PAUSE = 3, LONGEST_PAUSE = 30;
-/**
- * V8 shrinks an idle heap within half a minute, without stopping the server. The collection here does stop it, so it comes
- * later, and not between bursts of work.
- */
+/** The collection stops the server, so it does not run in short pauses between bursts of work. */
 const FIRST_PAUSE = 4;
 /** Under constant load, freed memory is returned once per this many intervals. That takes a few milliseconds. */
 const TRIM_INTERVAL = 30;
