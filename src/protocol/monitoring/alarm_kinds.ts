@@ -48,7 +48,8 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
     pattern: /^(node ".*?": )?the leaf connection with .* has dropped /,
     code: "leaf_dropping",
-    remedy: "Raise that limit. On a slow link, store these messages in a stream that the other side sources. " +
+    remedy:
+      "Raise that limit, or the memory. On a slow link, store these messages in a stream that the other side sources. " +
       "This warning ends five minutes after the last drop.",
   },
   {

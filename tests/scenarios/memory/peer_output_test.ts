@@ -4,7 +4,7 @@ import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_
 import { BUCKET, client, create, fillKeys, MB, put, SMALL } from "./support.ts";
 
 const PAYLOAD = new Uint8Array(MB / 2).fill(120);
-const HUB = { ...SMALL, config: "leafnodes { port: 7422 }" };
+const HUB = { ...SMALL, config: `${SMALL.config}, leafnodes { port: 7422 }` };
 
 /** Makes each write from one server to the other wait. */
 function delayWrites(from: SiteNode, to: SiteNode, wait: (bytes: number) => Promise<void>): void {
@@ -38,17 +38,18 @@ siteTest("a stalled leaf connection drops what exceeds the memory, and then goes
   delayWrites(leaf, hub, () => opened.promise);
   for (let i = 0; i < 30; i++) await writer.publish("data", PAYLOAD);
   await writer.flush();
-  assert.equal(await leaf.metric("nss_leaf_dropped_total"), 6);
+  assert.equal(await leaf.metric("nss_leaf_dropped_total"), 7);
   assert.equal(leaf.log.count(/left out while the memory for output to other servers is full/), 1);
   opened.resolve();
-  for (let i = 0; i < 24; i++) await reader.next();
+  for (let i = 0; i < 23; i++) await reader.next();
   await writer.publish("data", "last");
   assert.equal((await reader.next()).payload, "last");
-  assert.equal(leaf.log.count(/ 6 messages were left out/), 1);
+  assert.equal(leaf.log.count(/ 7 messages were left out/), 1);
 });
 
 siteTest("a hub holds a payload once for all of its slow leaf nodes", HUB, async (site) => {
-  const [hub, readers, opened] = [site.leader!, [], Promise.withResolvers<void>()];
+  const [hub, opened] = [site.leader!, Promise.withResolvers<void>()];
+  const readers = [];
   for (let i = 0; i < 8; i++) {
     const remote = `{ url: "nats://${hub.host}", compression: ${i % 2 === 0 ? "off" : "s2_fast"} }`;
     const leaf = await site.startOther(`leaf${i}`, `leafnodes { remotes: [${remote}] }`);
@@ -63,6 +64,28 @@ siteTest("a hub holds a payload once for all of its slow leaf nodes", HUB, async
   assert.equal(hub.log.count(/left out/), 0);
   opened.resolve();
   for (const reader of readers) for (const payload of payloads) assert.ok((await reader.next()).payload === payload);
+});
+
+siteTest("stalled leaf nodes of a full hub cost the others no message", HUB, async (site) => {
+  const [hub, writer] = [site.leader!, await client(site.leader!)];
+  const readers = [];
+  for (let i = 0; i < 8; i++) {
+    const remote = `{ url: "nats://${hub.host}", compression: off }`;
+    const leaf = await site.startOther(`leaf${i}`, `leafnodes { remotes: [${remote}] }`);
+    await site.until(async () => (await hub.page("/leafz")).leafnodes === i + 1);
+    const reader = await subscriberOn(leaf);
+    if (i % 2 === 0) readers.push(reader);
+    else delayWrites(hub, leaf, (bytes) => bytes > 1_000 ? site.sleep(8_000) : Promise.resolve());
+  }
+  await create(writer, "K", BUCKET);
+  await fillKeys(writer, /memory/);
+  for (let i = 0; i < 16; i++) {
+    const payload = `${i}`.padEnd(MB, "x");
+    await writer.publish("data", payload);
+    for (const reader of readers) assert.ok((await reader.next()).payload === payload);
+    await site.sleep(100);
+  }
+  assert.equal(hub.log.count(/left out while/), 4);
 });
 
 siteTest("a stalled route is closed when its output exceeds the memory", { ...SMALL, nodes: 3 }, async (site) => {

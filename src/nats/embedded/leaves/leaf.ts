@@ -275,10 +275,11 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
    * Messages that exceed the pending limit or the memory are dropped. The log reports when that begins, and their number when it
    * ends.
    */
-  #fits({ size }: Message, maxPending: number): boolean {
+  #fits({ size, payload, payloadStart, headerSize, payloadEnd }: Message, maxPending: number): boolean {
     const { pending } = this.outbox;
     const isAtLimit = pending + size > maxPending;
-    const isFull = isAtLimit || !this.server.peerOutput.admits(this.outbox, size);
+    const data = () => payload.subarray(payloadStart + headerSize, payloadEnd);
+    const isFull = isAtLimit || !this.server.peerOutput.admitsDroppable(this.outbox, size, data, this.#keepsUp);
     if (isFull && this.#leftOut++ === 0) {
       this.#fullAt = isAtLimit ? maxPending : pending;
       const cause = isAtLimit ? `${maxPending} bytes wait` : "the memory for output to other servers is full";

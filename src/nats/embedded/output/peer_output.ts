@@ -26,15 +26,32 @@ export class PeerOutput implements OutputTotal {
     return this.unshared + this.payloads.bytes;
   }
 
-  /** Whether a payload should be shared. That is slower than a copy, so it begins when the copies of others are large. */
+  /** Whether a payload should be shared. That is slower than a copy, so it begins when the rest of the total is large. */
   shares(outbox: Outbox, size: number): boolean {
-    return size >= SHARED_FROM && this.unshared - outbox.memory > CROWDED * this.#limit();
+    return size >= SHARED_FROM && this.bytes - outbox.memory > CROWDED * this.#limit();
   }
 
   /** Whether a message of `size` bytes may be added to an outbox that counts towards this total. */
   admits(outbox: Outbox, size: number): boolean {
+    return this.#fits(outbox, size, this.bytes);
+  }
+
+  /**
+   * As {@link admits}, for a connection that drops what is refused. A slow one must leave room for this message once more. One
+   * that keeps up does not pay for `data` if another has just shared it.
+   */
+  admitsDroppable(outbox: Outbox, size: number, data: () => Uint8Array, keepsUp: boolean): boolean {
+    if (!keepsUp) return this.#fits(outbox, size, this.bytes + 2 * size);
+    return this.admits(outbox, size) || (this.#fits(outbox, size, this.bytes - size) && this.#isHeld(outbox, data()));
+  }
+
+  #isHeld(outbox: Outbox, data: Uint8Array): boolean {
+    return this.shares(outbox, data.length) && this.payloads.has(data);
+  }
+
+  #fits(outbox: Outbox, size: number, total: number): boolean {
     const { pending, memory } = outbox;
-    return pending + size <= RESERVED || Math.max(pending, memory) < TIMES_FREE * (this.#limit() - this.bytes);
+    return pending + size <= RESERVED || Math.max(pending, memory) < TIMES_FREE * (this.#limit() - total);
   }
 
   /** Whether those who can wait should add no large messages. */

@@ -94,7 +94,7 @@ Deno.test("a line that is written ahead splits no frame, and shared payloads are
     let pings = 0;
     for (let step = 0; step < 200; step++) {
       if (random.chance(0.6)) await read();
-      else if (random.chance(0.6)) {
+      else if (random.chance(0.5)) {
         outbox.writeAhead(bytesOf("PING\n"));
         pings++;
       } else {
@@ -115,4 +115,17 @@ Deno.test("a line that is written ahead splits no frame, and shared payloads are
     assert.ok(lines.filter((line) => line !== "PING").join() === frames.join(), `seed ${seed}`);
     assert.deepEqual([lines.length, total.bytes], [frames.length + pings, 0], `seed ${seed}`);
   }
+});
+
+Deno.test("the last payload that fits reaches every connection that keeps up, and no slow one", () => {
+  const total = new PeerOutput(() => LIMIT);
+  const send = (data: Uint8Array, keepsUp: boolean) => {
+    const { outbox } = peerOf(total);
+    return total.admitsDroppable(outbox, data.length, () => data, keepsUp) && outbox.share(data).length > 0;
+  };
+  for (let i = 0; send(BYTES.with(0, i), false);) i++;
+  assert.equal(total.bytes, LIMIT - 2 * LARGEST);
+  const [first, last, further] = [BYTES.with(1, 1), BYTES.with(1, 2), BYTES.with(1, 2).with(100, 1)];
+  assert.deepEqual([first, last, last, further].map((data) => send(data, true)), [true, true, true, false]);
+  assert.deepEqual([send(last, false), total.bytes], [false, LIMIT]);
 });
