@@ -46,7 +46,8 @@ export function bufferSizes(memory = 0): BufferSizes {
     keptPublishes: sized(64 * MB, 4 * MB),
     log: { windowBytes: sized(4 * MB, MB), cacheBytes: sized(4 * MB, MB), applyBytes: sized(8 * MB, MB) },
     deliveries: sized(4 * MB, MB / 2),
-    readCaches: sized(128 * MB, 4 * MB),
+    // They must fit beside a full budget, so below 512 MB they shrink faster than the memory.
+    readCaches: sized(128 * MB * Math.min(1, 2 * share), MB),
     unconfirmed: sized(32 * MB, 2 * MB),
     logins: sized(64 * MB, 4 * MB),
   };

@@ -17,6 +17,8 @@ const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
 /** The share of the buffers for messages that mirrors and sources have yet to store. */
 const COPIES_SHARE = 1 / 4;
 const IN_FLIGHT_MIN = 1 / 3;
+/** A read of small messages leaves many times its size as garbage. */
+const SCAN_SHARE = 1 / 256;
 
 /** What the store or the log holds. Every node of a cluster has it. */
 export const STATE_ITEMS = [
@@ -134,6 +136,11 @@ export class MemoryBudget implements MemoryReport {
   /** As {@link bufferShare}, for publishes in flight. A full server still needs room for several of the largest. */
   get inFlightShare(): number {
     return Math.max(IN_FLIGHT_MIN, this.bufferShare);
+  }
+
+  /** The most bytes that a pass over a whole stream reads between two calls of {@link reclaim}. */
+  get scanBytes(): number {
+    return Math.floor(this.pool * SCAN_SHARE);
   }
 
   /** Whether a refusal is near. */

@@ -35,7 +35,7 @@ import { initialState, newestTimestamp, recordAccount, recoverStore, type StoreR
 import type { Broker } from "./mqtt/mod.ts";
 import { messageOf } from "../protocol/errors.ts";
 import type { MemoryBudget } from "../protocol/memory_budget.ts";
-import { admittedCommit, forgetExpiredIds, recordBudgets, shortageText } from "./memory/mod.ts";
+import { admittedCommit, forgetExpiredIds, recordBudgets, SHORTAGE_REMEDY, shortageText } from "./memory/mod.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -319,7 +319,7 @@ export class StreamingServer {
     const wasShort = this.#isShortOfMemory;
     this.#isShortOfMemory = memory.budget.isShort;
     if (this.#isShortOfMemory && !wasShort) {
-      this.#parts.refusals.error(() => shortageText(memory.budget, this.machine.state));
+      this.#parts.refusals.error(() => `${shortageText(memory.budget, this.machine.state)}. ${SHORTAGE_REMEDY}`);
     }
     if (memory.isShort && this.journal.mayServe) void forgetExpiredIds(this.journal, this.machine.state, this.#time);
   }

@@ -9,4 +9,4 @@ export { MemoryAdmission, NoMemory } from "./admission.ts";
 export { admittedCommit } from "./commits.ts";
 export { forgetExpiredIds } from "./expired_ids.ts";
 export { recordBudgets } from "./member_budgets.ts";
-export { memoryWarnings, shortageText } from "./warnings.ts";
+export { memoryWarnings, SHORTAGE_REMEDY, shortageText } from "./warnings.ts";

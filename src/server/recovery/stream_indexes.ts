@@ -32,8 +32,6 @@ import type { MemoryAdmission } from "../memory/mod.ts";
 
 /** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;
-/** A read of small messages leaves several times its size as garbage, so it takes at most this share of the memory. */
-const READ_SHARE = 1 / 128;
 /** The room is checked whenever an index has grown by this much, so a smaller one is never offline. */
 const CHECKED_GROWTH = 256 * 1024;
 
@@ -112,7 +110,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
   const firstYoung = replay === undefined || maxAge === 0n ? 0 : await firstYounger(messages, ages, maxAge);
   let next = messages.count === 0 ? last + 1 : from;
   const pauses = new Pauses(clock);
-  const bytesAtOnce = Math.min(BYTES_AT_ONCE, Math.floor((memory?.budget.pool ?? Infinity) * READ_SHARE));
+  const bytesAtOnce = Math.min(BYTES_AT_ONCE, memory?.budget.scanBytes ?? Infinity);
   for (let checked = 0; next <= last;) {
     next = await deps.reader.read(name, next, last, bytesAtOnce, take);
     if (next <= last) memory?.budget.reclaim();

@@ -14,9 +14,13 @@ export class ReadCacheBudget {
     this.#most = most;
   }
 
+  get isExceeded(): boolean {
+    return this.bytes > this.#most;
+  }
+
   /** If the budget is exceeded, clears every cache except `keep`. */
   evictOthers(keep: Clearable): void {
-    if (this.bytes <= this.#most) return;
+    if (!this.isExceeded) return;
     for (const cache of this.all) if (cache !== keep) cache.clear();
   }
 }

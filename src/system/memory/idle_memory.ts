@@ -117,9 +117,9 @@ export async function returnMemory(collection: Collection = "regular"): Promise<
     await collect({ type: "minor" });
     startMarking();
   } else {
-    await collect({ type: "major", flavor: collection });
-    // The next collection waits for the thread that frees buffers, which a busy machine may not run in time.
-    await collect({ type: "minor" });
+    // The second collection waits for the thread that frees buffers, which a busy machine may not run in time. Both run
+    // before the caller allocates more.
+    await Promise.all([collect({ type: "major", flavor: collection }), collect({ type: "minor" })]);
   }
   // V8 frees buffers on another thread.
   await new Promise((resolve) => setTimeout(resolve, FREEING));

@@ -48,8 +48,9 @@ export function reclaimMemory(ifGrown = false): void {
   const used = ownMemory();
   leastUsed = Math.min(leastUsed, used);
   if (limit - used >= 1.5 * HEADROOM || (ifGrown && used - leastUsed < (limit - used) / 8)) return;
-  leastUsed = used;
   void returnMemory("regular");
+  // The next call may come several megabytes later. Near the limit, those must count as growth.
+  leastUsed = limit - used < limit / 4 ? ownMemory() : used;
 }
 
 /** Whether a process with this memory limit must save memory at the cost of speed. */

@@ -57,14 +57,16 @@ export class SnapshotMessages {
    * TransferAborted or StoreFailed.
    */
   async read(take: (message: LoadedMessage) => void): Promise<boolean> {
-    const { reader, machine } = this.#deps;
+    const { reader, machine, memory } = this.#deps;
     const channel = this.#channel;
     const check = () => {
       if (machine.state.channels.get(channel.name) !== channel) throw new TransferAborted("the stream was deleted");
     };
     check();
     if (this.#next <= this.last) {
-      this.#next = await reader.read(channel.name, this.#next, this.last, BYTES_AT_ONCE, (sequence, ...stored) => {
+      memory?.budget.reclaim();
+      const bytes = Math.min(BYTES_AT_ONCE, memory?.budget.scanBytes ?? Infinity);
+      this.#next = await reader.read(channel.name, this.#next, this.last, bytes, (sequence, ...stored) => {
         const message = this.#messageOf(sequence, ...stored);
         if (message !== undefined) take(message);
         return true;

@@ -197,6 +197,15 @@ Deno.test("above their shared budget, the caches of the other channels are clear
   }
 });
 
+Deno.test("one channel's cache of large messages stays within the shared budget", async () => {
+  const { log, again, context } = fixture({ readCacheBytes: 150_000, readBufferSize: 1_000 });
+  for (let i = 1; i <= 4; i++) put(log, "foo", i, "x".repeat(100_000), START);
+  await log.flush();
+  const reopened = again();
+  for (let i = 1; i <= 4; i++) await lookup(reopened, i);
+  assert.equal(Math.round(context.cacheBudget.bytes / 100_000), 1);
+});
+
 Deno.test("a search by time agrees with the messages, before and after a restart, a truncation and a compaction", async () => {
   const random = new SeededRandom(1);
   for (const step of [0, 3]) {

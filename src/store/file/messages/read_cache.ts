@@ -88,8 +88,13 @@ export class ReadCache {
     this.#blocks.unshift(block);
     this.#budget.bytes += block.data.length;
     this.#budget.all.add(this);
-    if (this.#blocks.length > MAX_BLOCKS) this.#budget.bytes -= this.#blocks.pop()!.data.length;
+    this.#keepFirst(MAX_BLOCKS);
     this.#budget.evictOthers(this);
+    if (this.#budget.isExceeded) this.#keepFirst(1);
+  }
+
+  #keepFirst(count: number): void {
+    for (const { data } of this.#blocks.splice(count)) this.#budget.bytes -= data.length;
   }
 
   /**
