@@ -163,8 +163,8 @@ export interface ClusterOptions {
   leastNodes: number;
   /** If not empty, the process rewrites the membership on this node's disk, without a quorum, and exits. */
   forceMembers: string[];
-  /** A channel that a forced membership deletes without loading it. */
-  forceDelete: string;
+  /** The channels that a forced membership deletes without loading them. */
+  forceDelete: string[];
   /** Empty: the default path. */
   logPath: string;
   logCacheSize: number;

@@ -21,7 +21,7 @@ const go = findProgram("go", { remedy: "install Go to build the client" });
 const natsServer = findProgram("nats-server", { variable: "NATS_SERVER" });
 const mosquitto = findProgram("mosquitto");
 /** The server returns its garbage during the first pause. The second is measured. */
-const [SETTLING_SECONDS, IDLE_SECONDS] = [60, 20];
+const [SETTLING_SECONDS, IDLE_SECONDS] = [90, 20];
 /** For the sessions, where this process may set one. */
 const MEMORY_LIMIT = 256 * 1024 * 1024;
 

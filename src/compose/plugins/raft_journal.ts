@@ -12,7 +12,7 @@ export const raftJournal: JournalPlugin = {
   check(options) {
     checkOptions(raftOptions(options, NEW_STORE));
     const { forceMembers, forceDelete } = options.streaming.cluster;
-    if (forceDelete !== "" && forceMembers.length === 0) {
+    if (forceDelete.length > 0 && forceMembers.length === 0) {
       throw new StartFailed("cluster_force_delete needs cluster_force_members");
     }
   },

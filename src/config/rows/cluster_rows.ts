@@ -58,13 +58,14 @@ const memberRows: readonly OptionRow[] = [
   },
   {
     field: "streaming.cluster.forceDelete",
-    default: "",
-    kind: "string",
+    default: [],
+    kind: "strings",
     flags: ["cluster_force_delete"],
-    help: "With -cluster_force_members: delete this channel and its stream without loading them",
+    help: "With -cluster_force_members: delete these channels and their streams without loading them",
     section: "Streaming Server Clustering Options",
-    more: "For a stream that [does not fit into the memory](guarantees.md#full-memory) of a majority. " +
+    more: "For streams that [do not fit into the memory](guarantees.md#full-memory) of a majority. " +
       "The channel of an indexed stream is usually `$JS.<name>`. Pass the same value on every node. " +
+      "If the run itself runs out of memory, repeat it with further channels at the end. " +
       "The node's snapshot files must still fit into the memory.",
     defaultText: "none",
   },

@@ -31,14 +31,14 @@ export interface ForcedMembershipPorts {
 
 /**
  * Returns a journal whose start forces the membership on this node's disk. `members` lists the surviving nodes,
- * beginning with the one whose log is kept. `deleted` names a channel that is deleted without being loaded.
+ * beginning with the one whose log is kept. `deleted` names channels that are deleted without being loaded.
  * Throws StartFailed, also if the directory is in use.
  */
 export function openForcedMembership(
   options: RaftOptions,
   members: readonly string[],
   ports: ForcedMembershipPorts,
-  deleted = "",
+  deleted: readonly string[] = [],
 ): BaseJournal {
   const checked = checkOptions({ ...options, peers: [], bootstrap: false });
   for (const [i, name] of members.entries()) {
@@ -57,7 +57,7 @@ class ForcedMembership implements BaseJournal {
   readonly logPath: string;
   readonly #directory: RaftDirectory;
   readonly #members: readonly string[];
-  readonly #deleted: string;
+  readonly #deleted: readonly string[];
   readonly #isSeparate: boolean;
   readonly #ports: ForcedMembershipPorts;
 
@@ -66,7 +66,7 @@ class ForcedMembership implements BaseJournal {
     members: readonly string[],
     isSeparate: boolean,
     ports: ForcedMembershipPorts,
-    deleted: string,
+    deleted: readonly string[],
   ) {
     this.#deleted = deleted;
     this.nodeId = directory.member.nodeId;
@@ -95,9 +95,12 @@ class ForcedMembership implements BaseJournal {
           `the one with the longest log first; to have this one join them, wipe it`,
       );
     }
-    const request = this.#deleted === "" ? this.#members : [...this.#members, `without ${this.#deleted}`];
+    // A run that has run out of memory is repeated with further channels, and must arrive at the same identity.
+    const request = [...this.#members, ...this.#deleted.slice(0, 1).map((channel) => `without ${channel}`)];
     const isDone = member.former.some((one) => forcedIdentity(one, request) === old);
-    if (this.#isFirst && this.#deleted !== "" && !member.forcing) this.#checkDeletion(replica, isDone);
+    if (this.#isFirst && !member.forcing) {
+      for (const channel of this.#deleted) this.#checkDeletion(replica, channel, isDone);
+    }
     const identity = isDone ? old : forcedIdentity(old, request);
     if (this.#isFirst && (!isDone || member.forcing)) await this.#goOn(identity, replica);
     else if (!isDone) directory.renew(new Nuid(random).next(), identity);
@@ -127,13 +130,13 @@ class ForcedMembership implements BaseJournal {
     return this.#members[0] === this.nodeId;
   }
 
-  #checkDeletion(replica: Replica, isDone: boolean): void {
-    const isStored = replica.omissions?.isStored(this.#deleted) === true;
+  #checkDeletion(replica: Replica, channel: string, isDone: boolean): void {
+    const isStored = replica.omissions?.isStored(channel) === true;
     if (isStored !== isDone) return;
-    const name = JSON.stringify(this.#deleted);
+    const name = JSON.stringify(channel);
     throw new StartFailed(
       isDone
-        ? `cluster_force_delete: ${name} was deleted with this list before: change the list after its first node`
+        ? `cluster_force_delete: this list was forced before: to delete ${name}, change the list after its first node`
         : `cluster_force_delete: this node has no channel ${name}: a stream's channel is usually "$JS.<name>"`,
     );
   }
@@ -145,7 +148,7 @@ class ForcedMembership implements BaseJournal {
   async #inherit(predecessor: Predecessor, replica: Replica): Promise<void> {
     const directory = this.#directory;
     const { clock, random, log } = this.#ports;
-    if (this.#deleted !== "") throw new StartFailed("cluster_force_delete is not for the state of a Go cluster");
+    if (this.#deleted.length > 0) throw new StartFailed("cluster_force_delete is not for the state of a Go cluster");
     if (!this.#isFirst || this.#members.length > 1) {
       throw new StartFailed(
         `the state of a Go cluster can be taken over from one node alone: name only the one whose log goes furthest ` +
@@ -175,9 +178,10 @@ class ForcedMembership implements BaseJournal {
     const { log } = this.#ports;
     refuseCorruptStore(replica);
     directory.beginForcing(identity);
-    if (this.#deleted !== "") {
-      await replica.omissions?.delete(this.#deleted);
-      log.notice(`deleted ${channelLabel(this.#deleted)}`);
+    for (const channel of this.#deleted) {
+      const isStored = replica.omissions?.isStored(channel) === true;
+      await replica.omissions?.delete(channel);
+      log.notice(`${isStored ? "deleted" : "the store has no"} ${channelLabel(channel)}`);
     }
     directory.chooseSnapshot((state) => replica.lacks(state), true);
     const summary = directory.summary();

@@ -1,5 +1,6 @@
 /** What forcing the membership does to the store, and what it tells the operator. */
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { ListReplica, TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
@@ -25,7 +26,12 @@ function forcing(files: MemoryFiles, options: Partial<RaftOptions> = {}) {
       omissions: { isStored: (name: string) => channels.has(name), delete: (name: string) => channels.delete(name) },
     });
     const common = { clusterId: "test", nodeId: "a", logPath: "/raft", store: { recovered: true, nodeId: "a" } };
-    const journal = openForcedMembership({ ...common, ...options }, members, { files, clock, random, log }, deleted);
+    const journal = openForcedMembership(
+      { ...common, ...options },
+      members,
+      { files, clock, random, log },
+      deleted.match(/\w+/g) ?? [],
+    );
     const started = journal.start(replica as never).finally(() => journal.stop());
     await Promise.all([started, clock.advance(100)]);
   };
@@ -64,7 +70,23 @@ Deno.test("a channel is deleted only if it exists, and once with one list", asyn
   for (let i = 0; i < 2; i++) await force(["a"], "foo");
   assert.deepEqual([channels.size, log.count(/^INF deleted channel "foo"$/)], [0, 1]);
   channels.add("foo");
-  await assert.rejects(force(["a"], "foo"), /"foo" was deleted with this list before/);
+  await assert.rejects(force(["a"], "foo"), /this list was forced before: to delete "foo"/);
+});
+
+Deno.test("an interrupted deletion is repeated with further channels, and gives the identity of the other nodes", async () => {
+  const [interrupted, direct] = [await ofKilledNode(), await ofKilledNode()];
+  await assert.rejects(direct.force(["a"], "foo,bar"), /this node has no channel "bar"/);
+  assert.equal(direct.channels.size, 1);
+  const { log, calls, force } = interrupted;
+  mock.method(calls as { push(): number }, "push", () => assert.fail("killed"), { times: 1 });
+  await assert.rejects(force(["a"], "foo"), /killed/);
+  for (const { channels, force } of [interrupted, direct]) {
+    channels.add("bar");
+    await force(["a"], "foo,bar");
+    assert.equal(channels.size, 0);
+  }
+  assert.equal(interrupted.member().identity, direct.member().identity);
+  assert.deepEqual([log.count(/deleted channel/), log.count(/the store has no channel "foo"/)], [2, 1]);
 });
 
 Deno.test("a corrupt store is refused before anything changes", async () => {

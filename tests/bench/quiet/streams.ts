@@ -10,7 +10,7 @@ import { sleep } from "../growth/usage.ts";
 export type Figures = Record<string, number>;
 
 /** Both servers return their garbage during the first pause. The second is measured. */
-const SETTLING_SECONDS = 60, IDLE_SECONDS = 15;
+const SETTLING_SECONDS = 90, IDLE_SECONDS = 15;
 const SECTOR = 512;
 
 async function idleCpu(servers: Deployment): Promise<Figures> {
