@@ -175,7 +175,7 @@ export class RaftDirectory {
     wal.setIdentity(identityBytes(identity));
     wal.restart(index, term);
     vote.save({ term: Math.max(vote.state.term, term) + 1, vote: "" });
-    this.updateMember({ forcing: false });
+    this.updateMember({ forcing: false, deleting: undefined });
   }
 
   /**
@@ -240,8 +240,9 @@ export class RaftDirectory {
   }
 
   /** Gives the cluster a new identity. The node cannot start until {@link replacePast} has completed. */
-  beginForcing(identity: string): void {
-    this.updateMember({ identity, former: this.#formerWith(identity), forcing: true, founders: [], removedAt: 0 });
+  beginForcing(identity: string, deleting?: readonly string[]): void {
+    const former = this.#formerWith(identity);
+    this.updateMember({ identity, former, forcing: true, deleting, founders: [], removedAt: 0 });
   }
 
   get #machineBoot(): string {

@@ -45,6 +45,8 @@ export interface MemberRecord {
   readonly former: readonly string[];
   /** The membership is being forced. After an interruption, that must be repeated before the node can start. */
   readonly forcing: boolean;
+  /** While `forcing`: the channels whose messages may be deleted already, although the log still has them. */
+  readonly deleting?: readonly string[] | undefined;
   /**
    * A Go server's state is still to be imported (`open`), is imported but its files are not yet archived (`ended`), or
    * both are done (`settled`). Absent if there was none.

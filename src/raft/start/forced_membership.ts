@@ -177,7 +177,13 @@ class ForcedMembership implements BaseJournal {
     const directory = this.#directory;
     const { log } = this.#ports;
     refuseCorruptStore(replica);
-    directory.beginForcing(identity);
+    const { deleting = [] } = directory.member;
+    if (deleting.some((channel, i) => channel !== this.#deleted[i])) {
+      throw new StartFailed(
+        `cluster_force_delete: an earlier run was interrupted: begin the list with ${deleting.join()}`,
+      );
+    }
+    directory.beginForcing(identity, this.#deleted);
     for (const channel of this.#deleted) {
       const isStored = replica.omissions?.isStored(channel) === true;
       await replica.omissions?.delete(channel);

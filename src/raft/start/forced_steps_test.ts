@@ -80,6 +80,7 @@ Deno.test("an interrupted deletion is repeated with further channels, and gives 
   const { log, calls, force } = interrupted;
   mock.method(calls as { push(): number }, "push", () => assert.fail("killed"), { times: 1 });
   await assert.rejects(force(["a"], "foo"), /killed/);
+  for (const other of ["", "bar", "bar,foo"]) await assert.rejects(force(["a"], other), /begin the list with foo$/);
   for (const { channels, force } of [interrupted, direct]) {
     channels.add("bar");
     await force(["a"], "foo,bar");
@@ -87,6 +88,8 @@ Deno.test("an interrupted deletion is repeated with further channels, and gives 
   }
   assert.equal(interrupted.member().identity, direct.member().identity);
   assert.deepEqual([log.count(/deleted channel/), log.count(/the store has no channel "foo"/)], [2, 1]);
+  await force(["a", "b"]);
+  assert.notEqual(interrupted.member().identity, direct.member().identity);
 });
 
 Deno.test("a corrupt store is refused before anything changes", async () => {
