@@ -15,11 +15,14 @@ import { VarintReader } from "../../../protocol/bytes/varint.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
 import { natsSourceHeaders, natsSourcesState } from "../mirror/source_positions.ts";
 import type { StreamDependencies } from "../api/streams.ts";
+import type { MemoryAdmission } from "../../memory/mod.ts";
 import { TransferAborted } from "./transfer_wait.ts";
 
 const BYTES_AT_ONCE = 256 * 1024;
 /** Publishers that are faster than the backup must not keep it from ending. */
 const ROUNDS_MAX = 8;
+
+type Dependencies = StreamDependencies & { readonly memory?: MemoryAdmission | undefined };
 
 export class SnapshotMessages {
   /** Where the stream ended when the current round began. */
@@ -29,7 +32,7 @@ export class SnapshotMessages {
   sources: SourcesState | undefined;
   /** The first message that the stream has and the store could not read; 0 if there is none. */
   firstUnreadable: Sequence = 0;
-  readonly #deps: StreamDependencies;
+  readonly #deps: Dependencies;
   readonly #channel: StreamChannel;
   readonly #headersOf: (headers: Uint8Array, subject: Uint8Array) => Uint8Array;
   readonly #found = new MessageParts();
@@ -44,7 +47,7 @@ export class SnapshotMessages {
   #next: Sequence;
   #previous: Sequence = 0;
 
-  constructor(deps: StreamDependencies, channel: StreamChannel) {
+  constructor(deps: Dependencies, channel: StreamChannel) {
     this.#deps = deps;
     this.#channel = channel;
     this.#headersOf = natsSourceHeaders(channel.stream.config.sources ?? []);
