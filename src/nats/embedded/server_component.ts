@@ -86,10 +86,10 @@ export abstract class ServerComponent {
     this.limits = other?.limits ?? limitsOf(options);
     this.turn = other?.turn ?? new Turn(clock);
     this.delivery = other?.delivery ?? new Delivery(random);
-    this.slabs = other?.slabs ?? new Slabs();
     this.closes = other?.closes ?? new CloseQueue(clock);
     const usage: (MemoryLimits & { readonly memory: number }) | undefined = options.usage?.();
     this.memory = other?.memory ?? options.memory ?? new MemoryBudget();
+    this.slabs = other?.slabs ?? new Slabs(this.memory.pool);
     const { logins } = bufferSizes(usage?.memoryLimit);
     this.loginBuffers = other?.loginBuffers ?? new InputBuffers(logins, options.reclaimMemory);
     this.frameMemory = other?.frameMemory ?? new FrameMemory({

@@ -3,7 +3,7 @@
  * library keeps freed memory, which is fine only if there is plenty.
  */
 import { systemFunctions } from "../c_library.ts";
-import { type Collection, returnMemory } from "./idle_memory.ts";
+import { type Collection, returnMemory, trim } from "./idle_memory.ts";
 import { memoryLimit } from "./memory_limit.ts";
 import { ownMemory } from "../process.ts";
 
@@ -49,8 +49,11 @@ export function reclaimMemory(ifGrown = false): void {
   leastUsed = Math.min(leastUsed, used);
   if (limit - used >= 1.5 * HEADROOM || (ifGrown && used - leastUsed < (limit - used) / 8)) return;
   void returnMemory("regular");
-  // The next call may come several megabytes later. Near the limit, those must count as growth.
-  leastUsed = limit - used < limit / 4 ? ownMemory() : used;
+  leastUsed = used;
+  if (limit - used >= limit / 4) return;
+  // The next call may come several megabytes later. Near the limit, those need room now, and must count as growth.
+  trim();
+  leastUsed = ownMemory();
 }
 
 /** Whether a process with this memory limit must save memory at the cost of speed. */

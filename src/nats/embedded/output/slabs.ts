@@ -9,6 +9,8 @@ export const LARGE_SLAB = 64 * 1024;
 
 const MAX_SPARE_SMALL = 512;
 const MAX_SPARE_LARGE = 64;
+/** Spare buffers are never freed, so the large ones take at most this share of the pool. */
+const SPARE_SHARE = 1 / 32;
 
 export class Slabs {
   /** The bytes that were allocated since a reader has reset this. */
@@ -16,6 +18,12 @@ export class Slabs {
   readonly payloads = new SharedPayloads();
   readonly #small: Uint8Array[] = [];
   readonly #large: Uint8Array[] = [];
+  readonly #maxSpareLarge: number;
+
+  /** `pool` is that of the memory budget. */
+  constructor(pool = Infinity) {
+    this.#maxSpareLarge = Math.min(MAX_SPARE_LARGE, SPARE_SHARE * pool / LARGE_SLAB);
+  }
 
   /** Returns a buffer of at least `size` bytes with arbitrary content. */
   take(size: number): Uint8Array {
@@ -32,6 +40,6 @@ export class Slabs {
   /** Returns a buffer to the pool. The caller must not use it afterwards. */
   give(slab: Uint8Array): void {
     if (slab.length === SMALL_SLAB && this.#small.length < MAX_SPARE_SMALL) this.#small.push(slab);
-    else if (slab.length === LARGE_SLAB && this.#large.length < MAX_SPARE_LARGE) this.#large.push(slab);
+    else if (slab.length === LARGE_SLAB && this.#large.length < this.#maxSpareLarge) this.#large.push(slab);
   }
 }

@@ -22,8 +22,8 @@ const PROGRESS = 4 * 1024;
 const SLOW_AFTER: Millis = 500;
 /** Up to this share of the limit, memory is reserved for bytes that have not arrived. */
 const AMPLE_SHARE = 1 / 4;
-/** In bytes of large frames. */
-const RECLAIM_INTERVAL = 1024 * 1024;
+/** In bytes of large frames. Each byte leaves several as garbage. */
+const RECLAIM_INTERVAL = 256 * 1024;
 
 export interface FrameHolder extends InputHolder {
   readonly accountName: string;
