@@ -27,7 +27,10 @@ export function keepWithin(limit: number): () => void {
     const used = ownMemory();
     if (isReturning || !plan.isDue(used)) return;
     isReturning = true;
-    await returnMemory(plan.collectionAt(used));
+    const collection = plan.collectionAt(used);
+    // The last resort copies live objects to new pages before it frees anything.
+    if (collection === "last-resort") reclaimMemory();
+    await returnMemory(collection);
     plan.returned(ownMemory());
     isReturning = false;
   }, INTERVAL);
