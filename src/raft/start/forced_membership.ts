@@ -95,13 +95,12 @@ class ForcedMembership implements BaseJournal {
           `the one with the longest log first; to have this one join them, wipe it`,
       );
     }
-    // A run that has run out of memory is repeated with further channels, and must arrive at the same identity.
-    const request = [...this.#members, ...this.#deleted.slice(0, 1).map((channel) => `without ${channel}`)];
-    const isDone = member.former.some((one) => forcedIdentity(one, request) === old);
+    // The identity does not depend on the deletions, because a run that lacks memory is repeated with further ones.
+    const isDone = member.former.some((one) => forcedIdentity(one, this.#members) === old);
     if (this.#isFirst && !member.forcing) {
       for (const channel of this.#deleted) this.#checkDeletion(replica, channel, isDone);
     }
-    const identity = isDone ? old : forcedIdentity(old, request);
+    const identity = isDone ? old : forcedIdentity(old, this.#members);
     if (this.#isFirst && (!isDone || member.forcing)) await this.#goOn(identity, replica);
     else if (!isDone) directory.renew(new Nuid(random).next(), identity);
     await replica.belongTo(identity);

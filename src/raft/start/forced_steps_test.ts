@@ -110,3 +110,13 @@ Deno.test("a Go node goes on alone, and only without a deletion or standalone me
   assert.match(identity, /^[\da-f]{12}(?!0{20})[\da-f]{20}$/);
   assert.match(log.lines.join(), /^INF node a goes on with the Go cluster's state alone: .* \/aside has the old log$/);
 });
+
+Deno.test("a deletion that is added to an interrupted run does not change the identity", async () => {
+  const { status, calls, channels, force, member } = await ofKilledNode();
+  mock.method(calls as { push(): number }, "push", () => assert.fail("killed"), { times: 1 });
+  await assert.rejects(force(["a", "b"]), /killed/);
+  const direct = await ofKilledNode();
+  for (const run of [force, direct.force]) await run(["a", "b"], "foo");
+  assert.equal(member().identity, direct.member().identity);
+  assert.deepEqual([member().identity, channels.size], [forcedIdentity(status.identity, ["a", "b"]), 0]);
+});
