@@ -38,13 +38,13 @@ siteTest("a stalled leaf connection drops what exceeds the memory, and then goes
   delayWrites(leaf, hub, () => opened.promise);
   for (let i = 0; i < 30; i++) await writer.publish("data", PAYLOAD);
   await writer.flush();
-  assert.equal(await leaf.metric("nss_leaf_dropped_total"), 7);
+  assert.equal(await leaf.metric("nss_leaf_dropped_total"), 10);
   assert.equal(leaf.log.count(/left out while the memory for output to other servers is full/), 1);
   opened.resolve();
-  for (let i = 0; i < 23; i++) await reader.next();
+  for (let i = 0; i < 20; i++) await reader.next();
   await writer.publish("data", "last");
   assert.equal((await reader.next()).payload, "last");
-  assert.equal(leaf.log.count(/ 7 messages were left out/), 1);
+  assert.equal(leaf.log.count(/ 10 messages were left out/), 1);
 });
 
 siteTest("a hub holds a payload once for all of its slow leaf nodes", HUB, async (site) => {
@@ -86,6 +86,25 @@ siteTest("stalled leaf nodes of a full hub cost the others no message", HUB, asy
     await site.sleep(100);
   }
   assert.equal(hub.log.count(/left out while/), 4);
+});
+
+siteTest("leaf nodes of a full hub lose no message to a short delay", HUB, async (site) => {
+  const [hub, writer, opened] = [site.leader!, await client(site.leader!), Promise.withResolvers<void>()];
+  const readers = [];
+  for (let i = 0; i < 4; i++) {
+    const remote = `{ url: "nats://${hub.host}", compression: off }`;
+    const leaf = await site.startOther(`leaf${i}`, `leafnodes { remotes: [${remote}] }`);
+    await site.until(async () => (await hub.page("/leafz")).leafnodes === i + 1);
+    readers.push(await subscriberOn(leaf));
+    delayWrites(hub, leaf, (bytes) => bytes > 1_000 ? opened.promise : Promise.resolve());
+  }
+  await create(writer, "K", BUCKET);
+  await fillKeys(writer, /memory/);
+  const sizes = [MB / 2, MB];
+  for (const size of sizes) await writer.publish("data", "x".repeat(size)).then(() => site.sleep(100));
+  assert.equal(hub.log.count(/left out/), 0);
+  opened.resolve();
+  for (const reader of readers) for (const size of sizes) assert.equal((await reader.next()).payload.length, size);
 });
 
 siteTest("a stalled route is closed when its output exceeds the memory", { ...SMALL, nodes: 3 }, async (site) => {

@@ -260,7 +260,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
       return false;
     }
     const { maxPending } = this.server.limits;
-    if (!this.#fits(message, maxPending)) return false;
+    if (!this.#fits(message.size, maxPending)) return false;
     if (takesProvenance) writeProvenance(this.outbox, message);
     const isShared = this.server.peerOutput.shares(this.outbox, message.size - message.headerSize);
     writePeerMessage(this.outbox, VERBS, message, queues, headers, isShared);
@@ -275,11 +275,13 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
    * Messages that exceed the pending limit or the memory are dropped. The log reports when that begins, and their number when it
    * ends.
    */
-  #fits({ size, payload, payloadStart, headerSize, payloadEnd }: Message, maxPending: number): boolean {
+  #fits(size: number, maxPending: number): boolean {
     const { pending } = this.outbox;
     const isAtLimit = pending + size > maxPending;
-    const data = () => payload.subarray(payloadStart + headerSize, payloadEnd);
-    const isFull = isAtLimit || !this.server.peerOutput.admitsDroppable(this.outbox, size, data, this.#keepsUp);
+    // A slow connection with a backlog leaves room for the two messages that others hold before a publisher waits.
+    const { maxPayload } = this.server.limits;
+    const spared = pending > maxPayload && !this.#keepsUp ? 2 * maxPayload : 0;
+    const isFull = isAtLimit || !this.server.peerOutput.admits(this.outbox, size, spared);
     if (isFull && this.#leftOut++ === 0) {
       this.#fullAt = isAtLimit ? maxPending : pending;
       const cause = isAtLimit ? `${maxPending} bytes wait` : "the memory for output to other servers is full";

@@ -31,27 +31,15 @@ export class PeerOutput implements OutputTotal {
     return size >= SHARED_FROM && this.bytes - outbox.memory > CROWDED * this.#limit();
   }
 
-  /** Whether a message of `size` bytes may be added to an outbox that counts towards this total. */
-  admits(outbox: Outbox, size: number): boolean {
-    return this.#fits(outbox, size, this.bytes);
-  }
-
   /**
-   * As {@link admits}, for a connection that drops what is refused. A slow one must leave room for this message once more. One
-   * that keeps up does not pay for `data` if another has just shared it.
+   * Whether a message of `size` bytes may be added to an outbox that counts towards this total. `spared` bytes of the limit, but
+   * at most half of it, are not for this outbox.
    */
-  admitsDroppable(outbox: Outbox, size: number, data: () => Uint8Array, keepsUp: boolean): boolean {
-    if (!keepsUp) return this.#fits(outbox, size, this.bytes + 2 * size);
-    return this.admits(outbox, size) || (this.#fits(outbox, size, this.bytes - size) && this.#isHeld(outbox, data()));
-  }
-
-  #isHeld(outbox: Outbox, data: Uint8Array): boolean {
-    return this.shares(outbox, data.length) && this.payloads.has(data);
-  }
-
-  #fits(outbox: Outbox, size: number, total: number): boolean {
-    const { pending, memory } = outbox;
-    return pending + size <= RESERVED || Math.max(pending, memory) < TIMES_FREE * (this.#limit() - total);
+  admits({ pending, memory }: Outbox, size: number, spared = 0): boolean {
+    if (pending + size <= RESERVED) return true;
+    const limit = this.#limit();
+    const forOthers = spared === 0 ? 0 : Math.min(spared, limit / 2) + size;
+    return Math.max(pending, memory) < TIMES_FREE * (limit - forOthers - this.bytes);
   }
 
   /** Whether those who can wait should add no large messages. */

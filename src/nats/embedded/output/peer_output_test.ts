@@ -117,15 +117,13 @@ Deno.test("a line that is written ahead splits no frame, and shared payloads are
   }
 });
 
-Deno.test("the last payload that fits reaches every connection that keeps up, and no slow one", () => {
-  const total = new PeerOutput(() => LIMIT);
-  const send = (data: Uint8Array, keepsUp: boolean) => {
-    const { outbox } = peerOf(total);
-    return total.admitsDroppable(outbox, data.length, () => data, keepsUp) && outbox.share(data).length > 0;
-  };
-  for (let i = 0; send(BYTES.with(0, i), false);) i++;
-  assert.equal(total.bytes, LIMIT - 2 * LARGEST);
-  const [first, last, further] = [BYTES.with(1, 1), BYTES.with(1, 2), BYTES.with(1, 2).with(100, 1)];
-  assert.deepEqual([first, last, last, further].map((data) => send(data, true)), [true, true, true, false]);
-  assert.deepEqual([send(last, false), total.bytes], [false, LIMIT]);
+Deno.test("connections leave the spared bytes free, up to half of the limit", () => {
+  for (const [spared, free] of [[0, 0], [2 * LARGEST, 3 * LARGEST], [10 * LIMIT, LIMIT / 2 + LARGEST]]) {
+    const total = new PeerOutput(() => LIMIT);
+    for (let i = 0; i < 30; i++) {
+      const { outbox } = peerOf(total);
+      if (total.admits(outbox, LARGEST, spared)) outbox.share(BYTES.with(0, i));
+    }
+    assert.equal(LIMIT - total.bytes, free);
+  }
 });

@@ -38,11 +38,6 @@ export class SharedPayloads {
     return payload;
   }
 
-  has(source: Uint8Array): boolean {
-    const payload = this.#byKey.get(keyOf(source));
-    return payload !== undefined && isSame(payload.bytes, source);
-  }
-
   release(payload: SharedPayload): void {
     assert(payload.holders > 0, "a payload is released once by each holder");
     if (--payload.holders > 0) return;
