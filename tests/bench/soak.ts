@@ -3,10 +3,13 @@
  * each. It prints every node's memory and disk use once a minute, and fails if a node exits, a reply is wrong, or a curve
  * is not level. The last third of the run is compared with the middle third: memory by its mean, and disk use by its 5th
  * percentile. The Raft log and each stream are sawtooths, whose troughs a leak raises. Each has its own curve, because the
- * troughs of their sum depend on their phases. Needs Linux and root. `STREAMING_SERVER` names another program.
+ * troughs of their sum depend on their phases. The store's reserve follows the largest slice of the last ten minutes, so it has no
+ * trend to compare, and must stay below its bound instead. Needs Linux and root. `STREAMING_SERVER` names another program.
  *
  *     deno task soak [minutes] [puts per second]
  */
+import { STORE_RESERVE_MAX } from "../../src/protocol/disk_budget.ts";
+import { defaultFileStoreOptions } from "../../src/store/file/file_store_options.ts";
 import { canLimitMemory } from "../support/processes/control_group.ts";
 import { Scenario } from "../support/scenario.ts";
 import { Deployment, type Node, THIS_SERVER } from "./growth/deployment.ts";
@@ -18,6 +21,8 @@ const SAMPLES_PER_MINUTE = 30;
 /** A level curve rises by at most this factor, plus {@link NOISE} MB. */
 const RISE_MAX = 1.05;
 const NOISE = 2;
+/** The part for records, and one slice. The part for the next snapshot is within the noise. */
+const RESERVE_MAX = (STORE_RESERVE_MAX + defaultFileStoreOptions.sliceMaxBytes) / 2 ** 20 + NOISE;
 
 const [minutes = 30, rate = 1_000] = Deno.args.map(Number);
 if (!Number.isInteger(minutes) || minutes < 1 || !(rate >= 1) || !canLimitMemory) {
@@ -27,12 +32,12 @@ if (!Number.isInteger(minutes) || minutes < 1 || !(rate >= 1) || !canLimitMemory
 
 /** Returns a node's memory and the disk use of its parts, in MB. Every file belongs to one part. */
 function sampleOf({ memory, folder }: Node): Record<string, number> {
-  const [store, streams] = [`${folder}/store`, ["$JS.B", "$JS.Q"]];
-  const others = [...Deno.readDirSync(store)].filter(({ name }) => !streams.includes(name));
+  const [store, parts] = [`${folder}/store`, ["$JS.B", "$JS.Q", ".reserve"]];
+  const others = [...Deno.readDirSync(store)].filter(({ name }) => !parts.includes(name));
   return {
     "memory": memory,
     "disk, Raft log": diskUsage(`${folder}/log`),
-    ...Object.fromEntries(streams.map((name) => [`disk, ${name}`, diskUsage(`${store}/${name}`)])),
+    ...Object.fromEntries(parts.map((name) => [`disk, ${name}`, diskUsage(`${store}/${name}`)])),
     "disk, other files": others.reduce((sum, { name }) => sum + diskUsage(`${store}/${name}`), 0),
   };
 }
@@ -78,6 +83,13 @@ function isLevel(name: string, curve: readonly number[]): boolean {
   return level;
 }
 
+function isBounded(name: string, curve: readonly number[]): boolean {
+  const peak = Math.max(...curve);
+  const bounded = peak <= RESERVE_MAX;
+  console.log(`${name}: peak ${peak.toFixed(0)} MB, ${bounded ? "within" : "ABOVE"} its bound of ${RESERVE_MAX} MB`);
+  return bounded;
+}
+
 const fixture = new Scenario();
 let hasPassed = false;
 try {
@@ -85,7 +97,9 @@ try {
   const load = new SoakLoad(servers, await servers.connect());
   await load.prepare();
   const [curves] = await Promise.all([record(servers, load), load.run(rate)]);
-  hasPassed = [...curves].map(([name, curve]) => isLevel(name, curve)).every(Boolean);
+  hasPassed = [...curves].map(([name, curve]) => (name.includes(".reserve") ? isBounded : isLevel)(name, curve)).every(
+    Boolean,
+  );
 } catch (error) {
   console.error(error);
 } finally {
