@@ -38,6 +38,7 @@ export class MessageRows {
     let page = this.#pages.at(-1);
     page?.forgetFrom(sequence);
     if (page === undefined || page.used >= PAGE_ROWS || sequence - page.base > OFFSET_MAX) {
+      if (page !== undefined) this.#pages[this.#pages.length - 1] = page.smallest();
       this.#pages.push(page = new Page(sequence, SMALLEST_PAGE));
     }
     page.push(sequence, subject, size, 0);

@@ -195,6 +195,24 @@ export class Page {
     return low;
   }
 
+  /**
+   * Returns the page with empty rows in place of its offsets, if that is smaller. A removal leaves an empty row too, so an index
+   * that is rebuilt from its live messages does not outgrow the one that was admitted.
+   */
+  smallest(): Page {
+    const { cells, base } = this, span = this.last - base + 1;
+    if (this.#offsets === undefined || span * CELLS >= this.used * (CELLS + 1)) return this;
+    const page = new Page(base, span);
+    for (let row = 0; row < this.used; row++) {
+      const to = (this.sequenceAt(row) - base) * CELLS;
+      for (let cell = 0; cell < CELLS; cell++) page.cells[to + cell] = cells[row * CELLS + cell] ?? 0;
+    }
+    page.used = span;
+    page.left = this.left;
+    page.#first = this.first - base;
+    return page;
+  }
+
   /** Returns a page with only the live rows in `[from, to)`. */
   part(from: Sequence, to: Sequence): Page {
     const part = new Page(Math.max(from, this.base), this.left + 1);

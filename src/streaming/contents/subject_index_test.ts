@@ -175,3 +175,21 @@ Deno.test("the earliest last message is found among many matching subjects", () 
     2_901,
   ]);
 });
+
+Deno.test("an index that is rebuilt from its live messages is as small as the original", () => {
+  for (const period of [2, 3, 5, 1_500]) {
+    const [original, rebuilt] = [new SubjectIndex(), new SubjectIndex()];
+    const all = Array.from({ length: 40_960 }, (_, i) => ({ sequence: i + 1, name: NAMES[i % 3]!, size: i }));
+    const live = all.filter(({ sequence }) => sequence % period !== 0);
+    for (const { sequence, name, size } of all) original.add(sequence, name, size);
+    for (let sequence = period; sequence <= all.length; sequence += period) original.remove(sequence);
+    for (const { sequence, name, size } of live) {
+      rebuilt.add(sequence, name, size);
+      if (sequence === 7) rebuilt.remove(1);
+    }
+    // The last page is still open.
+    assert.ok(rebuilt.memory <= Math.min(original.memory, 16 * live.length) + 65_536, `period ${period}`);
+    assert.equal(rebuilt.rows.count(0), live.length - 1);
+    compare(rebuilt, live.slice(1));
+  }
+});
