@@ -133,6 +133,8 @@ export interface AccountStatus {
   readonly subscriptions: number;
   readonly queuedMessages: number;
   readonly retainedMessages: number;
+  /** The part of the account's memory limit that its sessions, subscriptions and wills take. */
+  readonly usedShare: number;
   readonly fullQueues: readonly FullQueue[];
 }
 

@@ -54,6 +54,8 @@ const CEILINGS = {
   message: { alone: 0.84, together: 0.91 },
   /** A consumer, or a pending message, which a client may need to drain a stream. */
   reader: { alone: 0.88, together: 0.94 },
+  /** The first subscription of an admitted MQTT client. In a burst, connections fill the budget before any of them subscribes. */
+  firstSubscription: { alone: 0.88, together: 1.06 },
 } as const;
 
 export type StateClass = keyof typeof CEILINGS;
@@ -103,6 +105,8 @@ export class MemoryBudget implements MemoryReport {
    * caller asks again after it. The embedded NATS server sets it.
    */
   waitForOutput: (bytes: number) => Promise<void> | undefined = () => undefined;
+  /** Whether stored state has yet to be read, and is not counted. The streaming server sets it. */
+  isLoading: () => boolean = () => false;
   #items = emptyStateMemory();
   #state = 0;
   readonly #limit: number;
@@ -199,6 +203,11 @@ export class MemoryBudget implements MemoryReport {
   /** Whether connections must return the buffers that they do not use. */
   get isShortForClients(): boolean {
     return this.#roomForClients < CLIENTS_MIN * this.capacity;
+  }
+
+  /** Whether new connections must wait, because they could take the room of the state that is being loaded. */
+  get defersClients(): boolean {
+    return this.clients > CLIENTS_MIN * this.capacity && this.isLoading();
   }
 
   /** Whether a connection of this size fits. */

@@ -124,6 +124,12 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   });
   const mqtt = jetstream && deps.mqtt?.({ ...common, publisher, ready: jetstream.ready });
   if (mqtt !== undefined) memory.include((sums) => void (sums.sessions += mqtt.memory));
+  let isIndexing = jetstream !== undefined && !deps.settings.clustered;
+  void jetstream?.ready.then(() => {
+    isIndexing = false;
+    memory.invalidate();
+  });
+  memory.budget.isLoading = () => isIndexing || mqtt?.isLoading === true;
   const { administration: load } = deps;
   // A second loader would delete the streams that the first one is loading.
   let detached: Promise<(account: string) => StreamLoader> | undefined;

@@ -132,8 +132,8 @@ export class MemoryAdmission {
     });
   }
 
-  /** Something was removed, so the next decision needs a new count. */
-  freed(): void {
+  /** State was removed or loaded, so the next decision needs a new count. */
+  invalidate(): void {
     this.#countedAt = -Infinity;
   }
 

@@ -44,7 +44,7 @@ export function admittedCommit(commit: Commit, deps: CommitDependencies): Commit
     const release = memory.reserve(bytes);
     const end = () => {
       release();
-      if (frees) memory.freed();
+      if (frees) memory.invalidate();
     };
     let outcomes: ReturnType<Commit> | undefined;
     try {

@@ -12,6 +12,7 @@ export function diagnoseMqtt({ mqtt }: Monitored, isIncluded: (account: string) 
   if (status === undefined) return [];
   return status.accounts.filter(({ account }) => isIncluded(account)).flatMap((each) => [
     ...nearLimits(each, status.limits),
+    ...(each.usedShare < NEAR ? [] : [shareFinding(each)]),
     ...each.fullQueues.map((queue) => queueFinding(each.account, queue)),
   ]);
 }
@@ -30,6 +31,18 @@ function queueFinding(account: string, queue: FullQueue): Finding {
     about: `MQTT client ${JSON.stringify(clientId)} of account ${JSON.stringify(account)}`,
     cause: `Its queue holds ${contents}. At ${limit}, it misses new messages.${loss}`,
     remedy: `${step}, or raise ${limit} and reload.`,
+  };
+}
+
+function shareFinding({ account, usedShare }: AccountStatus): Finding {
+  return {
+    code: "limit_near",
+    level: "warning",
+    about: `account ${JSON.stringify(account)}`,
+    cause:
+      `Its MQTT sessions, subscriptions and wills take ${Math.floor(100 * usedShare)} % of its share of the memory. ` +
+      "At the limit, new ones are refused.",
+    remedy: "Remove the sessions that are not needed, or raise the memory limit and restart.",
   };
 }
 

@@ -34,7 +34,7 @@ import { Subscriptions } from "./subscriptions.ts";
 import { resumeWill } from "./wills.ts";
 import { required } from "../../protocol/assert.ts";
 import { adoptRetained, isAdoptionDue } from "./adoption.ts";
-import { memoryOfAccount } from "./account_memory.ts";
+import { memoryOfAccount, usedShareOf } from "./account_memory.ts";
 import { overtake } from "./subscription_records.ts";
 import { QueueExpiry } from "./queue_expiry.ts";
 import { TopicOrder } from "./topic_order.ts";
@@ -113,6 +113,7 @@ export class AccountBroker {
       subscriptions: this.#handlers?.parts.subscriptions.count ?? 0,
       queuedMessages: sessions.reduce((sum, { queue }) => sum + queue.count, 0),
       retainedMessages: this.#handlers?.parts.retained.count ?? 0,
+      usedShare: this.#handlers === undefined ? 0 : usedShareOf(this.#handlers.parts),
       fullQueues: fullQueuesOf(sessions, this.#deps.host.limits),
     };
   }
@@ -197,6 +198,7 @@ export class AccountBroker {
     await adoptRetained(parts);
     await this.#resumeWills();
     this.#isRecovered = true;
+    deps.memory?.invalidate();
     this.#schedule(() => void (this.#hasBacklog = false));
   }
 

@@ -1,6 +1,7 @@
 /** Limits the estimated memory of an account's sessions, subscriptions and wills. A recovery refuses nothing. */
 import type { AccountParts } from "./account_parts.ts";
 import type { Session } from "./session.ts";
+import type { StateClass } from "../../protocol/memory_budget.ts";
 import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
 import { memoryOfSubject, ROW_BYTES } from "../../streaming/mod.ts";
 
@@ -10,19 +11,29 @@ const USUAL_SHARE = 2 / 3;
 /** A queued message has an entry, and with QoS 2 a completion. */
 const ENTRY_BYTES = 2 * ROW_BYTES;
 
-/** Returns why the account or the server cannot hold `bytes` more. What ends with its connection counts as a reader's. */
+/** What ends with its connection counts as a reader's. */
+export function classOfSession(expiry: number): StateClass {
+  return expiry > 0 ? "addition" : "reader";
+}
+
+/** Returns why the account or the server cannot hold `bytes` more. */
 export function refusalOfMemory(
   { host, subscriptions, held, memory }: AccountParts,
   bytes: number,
-  isLasting: boolean,
+  kind: StateClass,
 ): string | undefined {
   const limit = host.accountMemory;
   if (bytes <= 0) return undefined;
   if (held.sessionBytes + subscriptions.bytes + bytes <= limit) {
-    return memory?.refusalOf(isLasting ? "addition" : "reader", bytes);
+    return memory?.refusalOf(kind, bytes);
   }
   return `the account's sessions, subscriptions and wills have reached ${Math.round(limit / 2 ** 20)} MB of memory: ` +
     "remove some, or give the server more memory";
+}
+
+/** Returns the part of its limit that the account uses. */
+export function usedShareOf({ host, subscriptions, held }: AccountParts): number {
+  return (held.sessionBytes + subscriptions.bytes) / host.accountMemory;
 }
 
 /** Returns what the account's broker takes beyond its stream's index. */

@@ -14,6 +14,7 @@ import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { AccountBroker } from "./account_broker.ts";
 import { StreamUnusable } from "./broker_stream.ts";
+import { DeliveryMemory } from "./delivery_memory.ts";
 import type { AccountDependencies, Traffic } from "./dependencies.ts";
 import { inspectorOf } from "./inspection.ts";
 import { RecordInvalid, STREAM_NAME } from "./records.ts";
@@ -35,6 +36,7 @@ type Provided =
   | "server"
   | "streamIn"
   | "outcomes"
+  | "deliveries"
   | "held";
 
 export interface BrokerDependencies extends Omit<AccountDependencies, Provided> {
@@ -62,6 +64,7 @@ export class Broker implements MqttInspector {
   readonly #problems: LimitedLog;
   readonly #counters: Counters = { overflowed: 0, refused: 0, uncaptured: 0, dropped: 0, wills: 0 };
   readonly #outcomes = new StreamOutcomes();
+  readonly #deliveries: DeliveryMemory;
   /** By the account's name in NATS. */
   readonly #accounts = new Map<string, Served>();
   readonly #links = new Map<NodeLink, Map<number, { readonly peer: Peer; readonly account: Served }>>();
@@ -75,6 +78,7 @@ export class Broker implements MqttInspector {
 
   constructor(deps: BrokerDependencies) {
     this.#deps = deps;
+    this.#deliveries = new DeliveryMemory(deps.memory?.budget, deps.clock);
     this.#server = { release: deps.release, startedAt: deps.clock.now() };
     this.#problems = new LimitedLog(deps.log, deps.clock, "MQTT problems");
     deps.publisher.observer = this.#outcomes;
@@ -89,6 +93,11 @@ export class Broker implements MqttInspector {
   /** The estimated bytes of all sessions, subscriptions, wills and receipts. */
   get memory(): number {
     return this.#accounts.values().reduce((sum, { broker }) => sum + broker.memory, 0);
+  }
+
+  /** Whether an account's sessions are being read. An account that has failed may never be recovered, and does not count. */
+  get isLoading(): boolean {
+    return this.#accounts.values().some(({ broker, outage }) => !broker.isRecovered && outage === undefined);
   }
 
   /** Of all accounts. They may include changes that are not committed yet. */
@@ -211,6 +220,7 @@ export class Broker implements MqttInspector {
       traffic: this.#trafficOf(account),
       server: this.#server,
       outcomes: this.#outcomes,
+      deliveries: this.#deliveries,
       held: { sessionBytes: 0, receipts: 0 },
     };
     const hasPredecessor = this.#terms.get(key) === this.#term;

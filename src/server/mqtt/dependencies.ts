@@ -7,6 +7,7 @@ import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Publisher } from "../publish/mod.ts";
 import type { MessageReader, Recorder } from "../replica/mod.ts";
+import type { DeliveryMemory } from "./delivery_memory.ts";
 import type { StreamOutcomes } from "./stream_outcomes.ts";
 import type { MemoryAdmission } from "../memory/mod.ts";
 
@@ -25,6 +26,7 @@ export interface AccountDependencies {
   readonly clock: ClusterClock;
   readonly host: MqttHost;
   readonly memory?: MemoryAdmission | undefined;
+  readonly deliveries: DeliveryMemory;
   readonly problems: Pick<LimitedLog, "error" | "refusal">;
   readonly notice: (text: string) => void;
   readonly counters: Counters;

@@ -13,6 +13,8 @@ import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { Awaitable, Sequence } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { Kind } from "./records.ts";
+import type { Retained } from "./retained.ts";
+import { STEPS_PER_CHECK } from "./session_log.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
 import { byBytes } from "../../protocol/bytes/text.ts";
@@ -25,6 +27,8 @@ const PREFIX = `${Kind.retained}.`;
 
 /** Each page searches all retained messages, so a long list has no more pages than this. */
 const PAGES = 32, PAGE_MIN = 5_000;
+/** The records that one search returns. */
+const BATCH = 1_024;
 
 export function inspectorOf(run: Run): AccountInspector {
   return {
@@ -50,7 +54,7 @@ export function inspectorOf(run: Run): AccountInspector {
     retained: (filter, range = {}) =>
       run(async (parts) => {
         const found = await recordsOf(parts, filter);
-        return Array.isArray(found) ? await listOf(parts, found, range) : found;
+        return "kind" in found ? found : await listOf(parts, found, range);
       }),
     retainedMessage: (topic) =>
       run(async ({ log, retained }) => {
@@ -64,11 +68,12 @@ export function inspectorOf(run: Run): AccountInspector {
       }),
     removeRetained: (filter, before) =>
       run(async (parts) => {
-        const found = await recordsOf(parts, filter);
-        if (!Array.isArray(found)) return found;
-        const doomed = found.filter((sequence) => sequence < before);
+        const found = await recordsOf(parts, filter, before);
+        if ("kind" in found) return found;
+        let removed = 0;
         const pauses = new Pauses(parts.clock);
-        for (const sequence of doomed) {
+        for (const sequence of found) {
+          removed++;
           const subject = subjectOf(parts, sequence);
           parts.retained.set({
             subject,
@@ -82,7 +87,7 @@ export function inspectorOf(run: Run): AccountInspector {
           if (pauses.isDue) await pauses.pause();
         }
         parts.log.commitRemovals();
-        return doomed.length;
+        return removed;
       }),
   };
 }
@@ -90,17 +95,23 @@ export function inspectorOf(run: Run): AccountInspector {
 async function recordsOf(
   { log, retained }: AccountParts,
   filter: string | undefined,
-): Promise<Sequence[] | Refusal> {
+  before: Sequence = Infinity,
+): Promise<Iterable<Sequence> | Refusal> {
   const parsed = filter === undefined ? undefined : parseFilter(filter);
   if (filter !== undefined && parsed?.group !== "") {
     return { kind: "refused", text: `${JSON.stringify(filter)} is not a topic filter, e.g. home/+/state or home/#` };
   }
   // A listing names the next sequence, which is final only without deferred records.
   await log.settled();
-  if (parsed !== undefined) return retained.matching(parsed.pattern);
-  const sequences: Sequence[] = [];
-  for (const { last } of log.index.subjects(`${PREFIX}>`)) if (!log.isRemoving(last)) sequences.push(last);
-  return sequences.sort((a, b) => a - b);
+  return inBatches(retained, parsed?.pattern, Math.min(before, log.next));
+}
+
+function* inBatches(retained: Retained, pattern: string | undefined, end: Sequence): Iterable<Sequence> {
+  for (let from = 0; from < end;) {
+    const batch = retained.matching(pattern, from, end, BATCH);
+    yield* batch;
+    from = (batch[BATCH - 1] ?? end) + 1;
+  }
 }
 
 function subjectOf({ log }: AccountParts, sequence: Sequence): string {
@@ -110,26 +121,24 @@ function subjectOf({ log }: AccountParts, sequence: Sequence): string {
 /** `found` is ascending. With a range, the memory of the list does not grow with the number of messages. */
 async function listOf(
   parts: AccountParts,
-  found: Sequence[],
+  found: Iterable<Sequence>,
   { from, limit = Infinity }: RetainedRange,
 ): Promise<RetainedList> {
   const pauses = new Pauses(parts.clock);
-  const rest = from === undefined ? found : found.filter((sequence) => sequence >= from);
-  const count = limit === 0
-    ? 0
-    : from === undefined
-    ? rest.length
-    : Math.max(PAGE_MIN, Math.ceil(found.length / PAGES));
+  const pageSize = from === undefined ? Infinity : Math.max(PAGE_MIN, Math.ceil(parts.retained.count / PAGES));
   const first = (views: RetainedView[]) => views.sort((a, b) => byBytes(a.topic, b.topic)).slice(0, limit);
   let messages: RetainedView[] = [];
-  for (const sequence of rest.slice(0, count)) {
-    const subject = subjectOf(parts, sequence);
-    messages.push({ topic: topicOfSubject(subject) ?? subject, stored_bytes: parts.log.index.sizeAt(sequence) });
-    if (messages.length >= 2 * limit + PAGE_MIN) messages = first(messages);
-    if (pauses.isDue) await pauses.pause();
+  let total = 0, left = limit === 0 ? 0 : pageSize, next: Sequence | undefined;
+  for (const sequence of found) {
+    if (++total % STEPS_PER_CHECK === 0 && pauses.isDue) await pauses.pause();
+    if (sequence < (from ?? 0)) continue;
+    if (left-- > 0) {
+      const subject = subjectOf(parts, sequence);
+      messages.push({ topic: topicOfSubject(subject) ?? subject, stored_bytes: parts.log.index.sizeAt(sequence) });
+      if (messages.length >= 2 * limit + PAGE_MIN) messages = first(messages);
+    } else if (from !== undefined) next ??= sequence;
   }
-  const next = from === undefined ? undefined : rest[count];
-  return { messages: first(messages), before: parts.log.next, total: found.length, next };
+  return { messages: first(messages), before: parts.log.next, total, next };
 }
 
 export function viewOf(account: string, { id, record, peer, subscriptions, queue }: Session): SessionView {

@@ -7,7 +7,8 @@ import type { Journal } from "../../ports/journal.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
 import { type BrokerEvent, type MqttMessage, packetIdOf, parseFilter } from "../../protocol/mqtt/mod.ts";
-import type { Millis, Sequence } from "../../protocol/units.ts";
+import { isLater, type Millis, type Sequence } from "../../protocol/units.ts";
+import type { DeliveryMemory } from "./delivery_memory.ts";
 import { holderOfId, substituteId, type Substitutes, substituteSubjectOf } from "./packet_ids.ts";
 import { type Entry, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
@@ -22,6 +23,7 @@ const LINK_RETRY: Millis = 20;
 export interface QueueDependencies {
   readonly log: SessionLog;
   readonly order: TopicOrder;
+  readonly deliveries: DeliveryMemory;
   readonly clock: Clock;
   readonly journal: Pick<Journal, "operationsVersion">;
   readonly memory?: Pick<MemoryAdmission, "budget"> | undefined;
@@ -111,12 +113,14 @@ export class Queue {
 
   /** Begins with everything that is not acknowledged. */
   start(receiver: Receiver): void {
-    const { log } = this.#deps;
+    const { log, deliveries } = this.#deps;
+    this.#endFlow();
     const flow: Flow = this.#flow = { receiver, cursor: 0, inFlight: new Map(), bytes: 0, isWaiting: false };
     for (const completion of log.sequencesOf(this.completionSubject)) {
       const sequence = completion - 1;
       if (log.isRemoving(completion) || (log.index.has(sequence) && !log.isRemoving(sequence))) continue;
       flow.inFlight.set(sequence, { qos: 2, size: undefined });
+      deliveries.hold(1);
       this.#release(flow, sequence);
     }
     this.#continue(flow);
@@ -124,7 +128,13 @@ export class Queue {
 
   stop(): void {
     this.#waiting?.drop();
-    this.#flow = this.onShorter = this.#waiting = undefined;
+    this.#endFlow();
+    this.onShorter = this.#waiting = undefined;
+  }
+
+  #endFlow(): void {
+    if (this.#flow !== undefined) this.#deps.deliveries.hold(-this.#flow.inFlight.size);
+    this.#flow = undefined;
   }
 
   /** Returns the last entry that a message with QoS 0 must follow, or 0 if it may be sent now. */
@@ -162,6 +172,7 @@ export class Queue {
     if (delivery.qos === 2) this.#deps.log.discard(sequence + 1);
     this.#discardSubstitute(sequence);
     flow.inFlight.delete(sequence);
+    this.#deps.deliveries.hold(-1);
     this.#continue(flow);
   }
 
@@ -242,8 +253,9 @@ export class Queue {
 
   /** Returns the entry that may be sent now, or 0. */
   #next(flow: Flow): Sequence {
-    const { log } = this.#deps;
-    if (flow.inFlight.size >= flow.receiver.window || flow.bytes >= flow.receiver.windowBytes) return 0;
+    const { log, deliveries } = this.#deps;
+    const window = Math.min(flow.receiver.window, deliveries.window);
+    if (flow.inFlight.size >= window || flow.bytes >= flow.receiver.windowBytes) return 0;
     const next = this.#firstUnsent();
     if (next === Infinity) return 0;
     const holder = this.substitutes?.has(next) === true ? 0 : holderOfId(log, this, packetIdOf(next), next);
@@ -271,8 +283,15 @@ export class Queue {
   }
 
   #continue(flow: Flow): void {
-    if (flow !== this.#flow || flow.isWaiting) return;
-    const sequence = this.#next(flow);
+    if (flow !== this.#flow || flow.isWaiting || this.#next(flow) === 0) return;
+    flow.isWaiting = true;
+    const started = this.#deps.deliveries.reads.run(() => this.#readNext(flow));
+    if (isLater(started)) started.catch(this.#deps.failed);
+  }
+
+  #readNext(flow: Flow): void {
+    flow.isWaiting = false;
+    const sequence = flow === this.#flow ? this.#next(flow) : 0;
     if (sequence === 0) return;
     flow.isWaiting = true;
     const { log, clock, failed } = this.#deps;
@@ -304,6 +323,7 @@ export class Queue {
     this.sent = Math.max(this.sent, sequence);
     flow.cursor = sequence;
     flow.inFlight.set(sequence, { qos, size });
+    this.#deps.deliveries.hold(1);
     flow.bytes += size;
     const group = shared === "" ? "" : parseFilter(shared)?.group ?? "";
     const connection = flow.receiver.id;

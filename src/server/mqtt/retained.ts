@@ -3,7 +3,8 @@ import { isHiddenFrom, type MqttMessage, natsPatternsOf } from "../../protocol/m
 import type { Sequence } from "../../protocol/units.ts";
 import { decodeRecord, encodeRecord, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
-import { matches } from "../../protocol/subjects/subjects.ts";
+import { SubjectPatterns } from "../../streaming/mod.ts";
+import { hasWildcard, matches } from "../../protocol/subjects/subjects.ts";
 
 const PREFIX = `${Kind.retained}.`;
 /** The limit on the number of retained messages bounds the memory of subjects up to this length. */
@@ -101,19 +102,30 @@ export class Retained {
     this.longSubjectBytes += by * longSubjectMemoryOf(subject);
   }
 
-  /** Returns the records that match a filter's pattern, oldest first. */
-  matching(pattern: string): Sequence[] {
+  /**
+   * Returns the oldest `most` records in `[from, end)` that match a filter's pattern. Without a pattern, all match. A caller
+   * continues after the last one, so that its memory does not grow with the number of messages.
+   */
+  matching(pattern: string | undefined, from: Sequence, end: Sequence, most: number): Sequence[] {
     if (this.count === 0) return [];
+    const isInRange = (sequence: Sequence) => sequence > 0 && sequence >= from && sequence < end;
+    if (pattern !== undefined && !hasWildcard(pattern)) return [this.sequenceOf(pattern)].filter(isInRange);
+    const { index } = this.#log;
+    const patterns = pattern === undefined ? [">"] : natsPatternsOf(pattern);
+    const isVisible = (subject: string) => pattern === undefined || !isHiddenFrom(pattern, subject);
     const sequences: Sequence[] = [];
-    const patterns = natsPatternsOf(pattern);
+    index.visitMatching(new SubjectPatterns(patterns.map((each) => PREFIX + each)), from, end - 1, (sequence) => {
+      const subject = index.subjectAt(sequence);
+      const isCurrent = subject?.last === sequence && !this.#log.isRemoving(sequence);
+      if (isCurrent && isVisible(subject.name.slice(PREFIX.length))) sequences.push(sequence);
+      return sequences.length < most;
+    });
+    if (sequences.length === most) return sequences;
     for (const [subject, sequence] of this.#appended) {
-      const isMatch = patterns.some((each) => matches(each, subject)) && !isHiddenFrom(pattern, subject);
-      if (isMatch && !this.#log.index.has(sequence)) sequences.push(sequence);
+      const isMatch = isInRange(sequence) && patterns.some((each) => matches(each, subject)) && isVisible(subject);
+      if (isMatch && !index.has(sequence)) sequences.push(sequence);
     }
-    for (const { name, last } of this.#log.index.subjectsOf(patterns.map((each) => PREFIX + each))) {
-      if (!this.#log.isRemoving(last) && !isHiddenFrom(pattern, name.slice(PREFIX.length))) sequences.push(last);
-    }
-    return sequences.sort((a, b) => a - b);
+    return sequences.sort((a, b) => a - b).slice(0, most);
   }
 
   sequenceOf(subject: string): Sequence {

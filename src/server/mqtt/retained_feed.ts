@@ -20,14 +20,14 @@ const MESSAGE_BYTES = 512;
 const QUEUED_BYTES = 8 * 1024 * 1024;
 /** No retained message is added while this much waits for a commit or for the node's link, far below its congestion. */
 const LINK_BYTES = 8 * 1024 * 1024;
+/** A queue gets this many more than its share of the deliveries. Further copies would delay the acks of all connections. */
+const QUEUED_AHEAD = 32;
 const READ_RETRY: Millis = 1_000;
 
 /** How far one subscription has got on this connection. */
 interface Progress {
   /** The next record to send; `Infinity` after the last. */
   next: Sequence;
-  /** The matching records from `next` on, in descending order. Only the subscription that is being served has them. */
-  records?: Sequence[] | undefined;
   /** The subject of the next record, if that must follow queued messages. */
   behind?: string | undefined;
 }
@@ -134,7 +134,6 @@ export class RetainedFeed {
         return true;
       } catch (error) {
         if (!(error instanceof StoreFailed)) throw error;
-        progress.records = undefined;
         clock.wakeAt(clock.now() + READ_RETRY, () => this.#continueLater());
       }
     }
@@ -145,7 +144,8 @@ export class RetainedFeed {
   get #castRoom(): number {
     const { pacedBytes, link } = this.#peer;
     if (pacedBytes === undefined) return Infinity;
-    return link.backlog + this.#parts.retained.unsentBytes > LINK_BYTES ? 0 : pacedBytes - this.#castBytes;
+    const { retained: { unsentBytes }, deliveries } = this.#parts;
+    return link.backlog + unsentBytes > LINK_BYTES || unsentBytes > deliveries.limit ? 0 : pacedBytes - this.#castBytes;
   }
 
   /** The other half of each limit is left for new messages. */
@@ -153,18 +153,21 @@ export class RetainedFeed {
     const { maxQueuedMessages, maxQueuedBytes } = this.#parts.host.limits;
     const { count, bytes } = this.#session.queue;
     if (qos === 0) return [Infinity, Infinity];
-    return [maxQueuedMessages / 2 - count, Math.min(QUEUED_BYTES, maxQueuedBytes / 2) - bytes];
+    const { deliveries, subscriptions } = this.#parts;
+    const most = Math.min(maxQueuedMessages / 2, QUEUED_AHEAD + deliveries.window / (subscriptions.count + 1));
+    return [most - count, Math.min(QUEUED_BYTES, maxQueuedBytes / 2) - bytes];
   }
 
   async #read(subscription: Subscription, { end }: Owed, progress: Progress): Promise<Chunk> {
     const { retained, memory } = this.#parts;
-    const isOwed = (sequence: Sequence) => sequence >= progress.next && sequence < end;
-    const records = progress.records ??= retained.matching(subscription.pattern).filter(isOwed).reverse();
     const [count, queueBytes] = this.#queueRoom(subscription);
     const messages: [Sequence, MqttMessage][] = [];
     progress.behind = undefined;
     let room = memory?.budget.waitForOutput(0) === undefined ? Math.min(CHUNK_BYTES, queueBytes, this.#castRoom) : 0;
-    for (let sequence; room > 0 && messages.length < count && (sequence = records.pop()) !== undefined;) {
+    // One record more than can be sent shows where the next chunk begins.
+    const most = Math.max(0, Math.ceil(Math.min(count, room / MESSAGE_BYTES)));
+    const records = retained.matching(subscription.pattern, progress.next, end, most + 1).reverse();
+    for (let sequence, left = most; room > 0 && left-- > 0 && (sequence = records.pop()) !== undefined;) {
       const message = await retained.read(sequence);
       if (message !== undefined && this.#isBehind(message.subject) && !this.#isQueued(subscription, message)) {
         records.push(sequence);

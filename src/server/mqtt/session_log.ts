@@ -38,7 +38,7 @@ export interface StoredSession {
 }
 
 /** No request is decided while the next batch has this size. A record in flight takes far more memory than its bytes. */
-const BATCH_BYTES = 1024 * 1024, BATCH_RECORDS = 2_048;
+const BATCH_BYTES = 1024 * 1024, BATCH_RECORDS = 2_048, RECORD_MEMORY = 4 * 1024;
 /** How long a removal that nothing waits for may stay uncommitted. A crash repeats the deliveries that it ends. */
 const DISCARD_DELAY: Millis = 25;
 /** How long a write that no promise needs may wait for others, and how many bytes may wait. */
@@ -325,7 +325,9 @@ export class SessionLog {
   /** Resolves when the next batch can take more. */
   whenReady(): Awaitable<void> {
     const { packer } = this.#open;
-    if (packer === undefined || (packer.size < BATCH_BYTES && packer.count < BATCH_RECORDS)) return;
+    if (packer === undefined) return;
+    const records = Math.min(BATCH_RECORDS, this.#deps.deliveries.limit / RECORD_MEMORY);
+    if (packer.size < BATCH_BYTES && packer.count < records) return;
     // Deferred records alone start no commit.
     this.#needAppends();
     return new Promise((resolve) => this.#onTaken = resolve);

@@ -2,7 +2,7 @@
 import { StoreFailed } from "../../ports/store.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { parseFilter, Reason, type SubscriptionRequest, type TopicFilter } from "../../protocol/mqtt/mod.ts";
-import { refusalOfMemory } from "./account_memory.ts";
+import { classOfSession, refusalOfMemory } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { RECORD_BYTES } from "./records.ts";
 import { RetainedFeed } from "./retained_feed.ts";
@@ -78,7 +78,8 @@ function refusalToSubscribe(
   // These records end with the connection, and a client must see the retained messages to clear them.
   const reserve = record.expiry === 0 && log.isWritable ? Math.floor(log.reserveBytes / 2) : 0;
   const size = 2 * RECORD_BYTES + wanted.filter.length;
-  return refusalOfMemory(parts, memoryOf(wanted), record.expiry > 0) ?? log.refusalToGrow(size - reserve);
+  const kind = subscriptions.size === 0 ? "firstSubscription" : classOfSession(record.expiry);
+  return refusalOfMemory(parts, memoryOf(wanted), kind) ?? log.refusalToGrow(size - reserve);
 }
 
 /** Returns what stores the subscription and sends its first retained messages. Rejects with StoreFailed. */

@@ -121,7 +121,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
     checked = memoryOfMessages(stream);
     if (memory.roomAtStart >= 0) continue;
     replay.abandon(messages.bytes);
-    memory.freed();
+    memory.invalidate();
     return deps.log.error(
       `Stream "${stream.config.name}" is offline, because its index does not fit into the memory. Its messages are ` +
         "intact: restart the server with more memory, or purge or delete the stream",

@@ -5,7 +5,7 @@ import { type Connection, type Listener, type Network, NetworkFailed } from "../
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { Millis } from "../../../protocol/units.ts";
 
-/** How long to wait before accepting again after a failure. */
+/** How long to wait before accepting again after a failure, or during a pause. */
 const ACCEPT_PAUSE: Millis = 100;
 
 export interface Port {
@@ -15,12 +15,15 @@ export interface Port {
   readonly host: { readonly clock: Clock; readonly network: Network };
   readonly refusals: LimitedLog;
   isClosed(): boolean;
+  /** Whether new connections must stay in the listen queue. */
+  isPaused?(): boolean;
 }
 
 /** Calls `accepted` with each connection that may stay. Resolves when the listener is closed. */
 export async function acceptConnections(port: Port, accepted: (connection: Connection) => void): Promise<void> {
   const { listener, peer, host, refusals } = port;
   for (;;) {
+    while (port.isPaused?.() === true && !port.isClosed()) await sleep(host.clock, ACCEPT_PAUSE);
     let connection: Connection | undefined;
     try {
       connection = await listener.accept();

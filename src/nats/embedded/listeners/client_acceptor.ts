@@ -86,7 +86,8 @@ export class ClientAcceptor {
 
   #accept(): Promise<void> {
     const port = { listener: this.#listener, host: this.#server, refusals: this.#refusals };
-    return acceptConnections({ ...port, peer: "client", isClosed: () => this.#closed }, (connection) => {
+    const isPaused = () => this.#server.memory.defersClients;
+    return acceptConnections({ ...port, peer: "client", isPaused, isClosed: () => this.#closed }, (connection) => {
       if (this.#handshake !== undefined) void this.#letThrough(connection, this.#handshake);
       else this.#welcome(this.#server.options.proxyProtocol === true ? new ProxiedConnection(connection) : connection);
     });

@@ -1,0 +1,113 @@
+/** Many small messages for many MQTT clients of a small server. */
+import assert from "node:assert/strict";
+import { mock } from "node:test";
+import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
+import { BUCKET, client, create, fillKeys, SMALL } from "./support.ts";
+
+const COUNT = 1_000;
+
+async function queueFor(site: MqttSite, names: string[]) {
+  for (const name of names) {
+    const device = await site.connect(name, PERSISTENT);
+    await device.subscribe("all");
+    await device.disconnect();
+  }
+  const publisher = await site.connect("publisher");
+  for (let id = 1; id <= COUNT; id++) {
+    publisher.send({ cmd: "publish", topic: "all", payload: `${id}`, qos: 1, messageId: id });
+  }
+  for (let id = 1; id <= COUNT; id++) await publisher.next("puback");
+}
+
+async function fill(site: MqttSite) {
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  return await fillKeys(nats);
+}
+
+async function sentTo(site: MqttSite, name: string): Promise<number> {
+  await site.sleep(100);
+  return (await site.leader!.page("/connz", `mqtt_client=${name}`)).connections[0].out_msgs;
+}
+
+siteTest("clients that send no acks share a limit, and stop no other client", SMALL, async (site) => {
+  const names = Array.from({ length: 14 }, (_, i) => `d${i}`);
+  await queueFor(site, [...names, "reader"]);
+  await fill(site);
+  const silent: MqttWire[] = [], windows = [];
+  for (const name of names) {
+    silent.push(await site.connect(name, PERSISTENT));
+    windows.push(await sentTo(site, name));
+  }
+  assert.deepEqual([windows[0], windows.at(-1)], [COUNT, 4]);
+  assert.ok(windows.reduce((sum, each) => sum + each) < 3 * COUNT, `${windows}`);
+  const reader = await site.connect("reader", PERSISTENT);
+  for (let id = 1; id <= COUNT; id++) assert.equal((await reader.receive()).payload.toString(), `${id}`);
+  for (const device of silent) device.drop();
+  await site.sleep(100);
+  await site.connect("d13", PERSISTENT);
+  assert.equal(await sentTo(site, "d13"), COUNT);
+});
+
+siteTest("a long queue is read over many turns", {}, async (site) => {
+  await queueFor(site, ["device"]);
+  const device = new MqttWire(await site.leader!.dial(1883));
+  const end = [...site.net.open].find(({ other }) => other === device.connection)!;
+  const write = mock.method(end, "write");
+  device.sendConnect("device", PERSISTENT);
+  assert.equal(await sentTo(site, "device"), COUNT);
+  assert.ok(write.mock.callCount() > COUNT / 100, `${write.mock.callCount()} writes`);
+});
+
+siteTest("new subscriptions copy few retained messages ahead, and get all in order", SMALL, async (site) => {
+  const publisher = await site.connect("publisher");
+  const topics = Array.from({ length: 1_100 }, (_, i) => `state/${i}`);
+  for (const topic of topics) await publisher.publish(topic, "1", 0, { retain: true });
+  for (let i = 0; i < 100; i++) await publisher.subscribe(`other/${i}`);
+  await fill(site);
+  for (const qos of [0, 1] as const) {
+    const device = await site.connect(`d${qos}`);
+    await device.subscribe("state/#", qos);
+    await site.sleep(100);
+    assert.ok(await site.leader!.metric("nss_mqtt_queued_messages") < 60);
+    for (const topic of topics) assert.equal((await device.receive()).topic, topic);
+    assert.deepEqual(await device.drain(), []);
+  }
+});
+
+/** Stores 4 MB of sessions for each 100. */
+async function addLargeSessions(site: MqttSite, count: number) {
+  for (let i = 0; i < count; i++) await (await site.connect(`${i}`.padEnd(30_000, "x"), PERSISTENT)).disconnect();
+}
+
+siteTest("connections that arrive during a start do not take the room of stored sessions", SMALL, async (site) => {
+  const node = site.leader!;
+  await addLargeSessions(site, 100);
+  assert.ok(await fill(site) > 100);
+  node.kill();
+  node.start();
+  await site.until(() => node.dial(1883).then(() => true, () => false));
+  await Promise.all(Array.from({ length: 600 }, () => node.dial(1883)));
+  await site.sleep(1_100);
+  const connections = await node.metric("nss_mqtt_connections");
+  assert.ok(connections > 200 && connections < 300, `${connections} connections`);
+});
+
+siteTest("each device that a burst has admitted can subscribe once", SMALL, async (site) => {
+  const devices = [];
+  for (let i = 0; i < 100; i++) devices.push(await site.connect(`d${i}`, PERSISTENT));
+  await fill(site);
+  await Promise.all(Array.from({ length: 300 }, () => site.leader!.dial(1883)));
+  for (const [i, device] of devices.entries()) assert.deepEqual(await device.subscribe(`commands/${i}`), [1]);
+  assert.deepEqual(await devices[0]!.subscribe("further"), [0x97]);
+});
+
+siteTest("a warning precedes the limit of an account's sessions", SMALL, async (site) => {
+  const warnings = async () => JSON.stringify(await site.leader!.page("/streaming/statusz")).match(/wills take \d+ %/);
+  await addLargeSessions(site, 90);
+  assert.equal(await warnings(), null);
+  await addLargeSessions(site, 130);
+  await site.sleep(5_000);
+  assert.equal((await warnings())?.[0], "wills take 94 %");
+});
