@@ -12,8 +12,14 @@ const MB = 1024 * 1024;
 const ENOUGH = 512 * MB;
 /** With less memory left than this, an incremental collection may finish too late. */
 const HEADROOM = 36 * MB;
-/** The interval of the checks in milliseconds. A busy server allocates a few megabytes in that time. */
-const INTERVAL = 100;
+/** The last resort begins while there is room for the objects that it copies, and for the kernel's share, mostly sockets. */
+const COPIED_BYTES = 8 * MB, KERNEL_SHARE = 0.1;
+/** The longest and the shortest interval of the checks, in milliseconds. */
+const INTERVAL = 100, INTERVAL_MIN = 5;
+/** The bytes per millisecond that the checks allow for. A busy server grows at up to a quarter of this rate. */
+const GROWTH_RATE = MB / 2;
+/** A server whose memory has changed by less than these bytes, at each check for this many milliseconds, is steady. */
+const STEADY_BYTES = 256 * 1024, STEADY_TIME = 1_000;
 /** With a fixed `M_MMAP_THRESHOLD` of <malloc.h>, the C library releases larger buffers at once. */
 const MAPPED_BYTES = 128 * 1024, MAPPED_OPTION = -3;
 
@@ -22,20 +28,22 @@ export function keepWithin(limit: number): () => void {
   if (!isSmall(limit)) return () => {};
   mapBuffers();
   const plan = new PressurePlan(limit);
-  let isReturning = false;
-  const timer = setInterval(async () => {
+  let timer: ReturnType<typeof setTimeout>;
+  const checkAfter = (delay: number) => Deno.unrefTimer((timer = setTimeout(check, delay)) as unknown as number);
+  const check = () => {
     const used = ownMemory();
-    if (isReturning || !plan.isDue(used)) return;
-    isReturning = true;
-    const collection = plan.collectionAt(used);
-    // The last resort copies live objects to new pages before it frees anything.
-    if (collection === "last-resort") reclaimMemory();
-    await returnMemory(collection);
-    plan.returned(ownMemory());
-    isReturning = false;
-  }, INTERVAL);
-  Deno.unrefTimer(timer as unknown as number);
-  return () => clearInterval(timer);
+    if (plan.isDue(used)) {
+      const collection = plan.collectionAt(used);
+      // The last resort copies live objects to new pages before it frees anything.
+      if (collection === "last-resort") reclaimMemory();
+      // The checks go on while another thread frees the buffers, because the server goes on allocating.
+      void returnMemory(collection);
+      plan.returned(ownMemory());
+    }
+    checkAfter(plan.delayAfter(used));
+  };
+  checkAfter(INTERVAL);
+  return () => clearTimeout(timer);
 }
 
 /** The least memory in use since {@link reclaimMemory} last collected. */
@@ -69,6 +77,8 @@ export class PressurePlan {
   readonly #limit: number;
   /** The memory in use after the last collection. */
   #least = 0;
+  #lastUsed = 0;
+  #steadyFor = 0;
 
   constructor(limit: number) {
     this.#limit = limit;
@@ -81,10 +91,21 @@ export class PressurePlan {
     return used > 0.6 * this.#limit && used > this.#least + step;
   }
 
+  /** Returns the milliseconds until the next check, which must come before garbage can take the free memory. */
+  delayAfter(used: number): number {
+    if (Math.abs(used - this.#lastUsed) >= STEADY_BYTES) this.#steadyFor = 0;
+    this.#lastUsed = used;
+    if (this.#steadyFor >= STEADY_TIME) return INTERVAL;
+    const delay = Math.min(INTERVAL, Math.max(INTERVAL_MIN, (this.#limit - used) / GROWTH_RATE));
+    this.#steadyFor += delay;
+    return delay;
+  }
+
   /** Close to the limit, V8 must also release the pages that it keeps in reserve. */
   collectionAt(used: number): Collection {
     const free = this.#limit - used;
-    return free < this.#limit / 8 ? "last-resort" : free > HEADROOM ? "incremental" : "regular";
+    if (free < COPIED_BYTES + KERNEL_SHARE * this.#limit) return "last-resort";
+    return free > HEADROOM ? "incremental" : "regular";
   }
 
   returned(used: number): void {
