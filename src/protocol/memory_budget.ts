@@ -55,13 +55,15 @@ const CEILINGS = {
   /** A consumer, or a pending message, which a client may need to drain a stream. */
   reader: { alone: 0.88, together: 0.94 },
   /** The first subscription of an admitted MQTT client. In a burst, connections fill the budget before any of them subscribes. */
-  firstSubscription: { alone: 0.88, together: 1.06 },
+  firstSubscription: { alone: 0.88, together: 1 },
 } as const;
 
 export type StateClass = keyof typeof CEILINGS;
 
-/** Clients take no more than the first share, and get the second whatever the state takes, so an operator can connect. */
-const CLIENTS_MAX = 0.8, CLIENTS_MIN = 0.1;
+/** Of what the state leaves, clients spare these bytes, within these shares, for their sockets in the kernel and their garbage. */
+const OVERHEAD_BYTES = 24 * MB, OVERHEAD_MIN = 0.2, OVERHEAD_MAX = 0.3;
+/** They get this share of the budget whatever the state takes, so an operator can connect. */
+const CLIENTS_MIN = 0.1;
 const SUBSCRIPTIONS_MORE = 0.02;
 /** With less room than this share, the server warns. */
 export const SHORT_SHARE = 0.2;
@@ -218,7 +220,8 @@ export class MemoryBudget implements MemoryReport {
   }
 
   get #roomForClients(): number {
-    const { capacity } = this;
-    return Math.max(CLIENTS_MIN * capacity, Math.min(CLIENTS_MAX * capacity, capacity - this.#state)) - this.clients;
+    const { capacity } = this, left = capacity - this.#state;
+    const overhead = Math.min(OVERHEAD_MAX, Math.max(OVERHEAD_MIN, OVERHEAD_BYTES / left));
+    return Math.max(CLIENTS_MIN * capacity, (1 - overhead) * left) - this.clients;
   }
 }

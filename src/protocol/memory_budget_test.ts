@@ -18,7 +18,7 @@ Deno.test("in any order, admissions stay within the budget, were announced, and 
     const bias = random.below(10);
     for (let step = 0; step < 500; step++) {
       const bytes = Math.floor(budget.capacity * random.below(20) / 1_000);
-      const kind = random.pick(["addition", "message", "reader"] as const);
+      const kind = random.pick(["addition", "message", "reader", "firstSubscription"] as const);
       const isClient = random.below(9) < bias;
       const fits = isClient ? budget.admitsClient(bytes) : bytes <= roomForState(budget, budget.state, kind);
       if (!fits) assert.ok(budget.isShort, `seed ${seed}`);
@@ -33,6 +33,14 @@ Deno.test("a server with 128 MB has room for 400,000 keys, and one with 256 MB f
   assert.ok(roomForState(new MemoryBudget(128 * MB), 0, "addition") > 400_000 * 105);
   const { capacity } = new MemoryBudget(256 * MB);
   assert.ok(roomForState({ capacity, clients: 10_000 * 12_200 }, 0, "addition") > 10_000 * 3_700);
+  assert.ok(withState(new MemoryBudget(256 * MB), 10_000 * 3_000).admitsClient(10_000 * 12_500));
+});
+
+Deno.test("clients spare a part of what the state leaves", () => {
+  for (const [limit, state, most] of [[128, 0, 40], [128, 20, 26], [128, 70, 5], [1_056, 99, 640]] as const) {
+    const budget = withState(new MemoryBudget(limit * MB), state * MB);
+    assert.deepEqual([most, most + 1].map((each) => budget.admitsClient(each * MB)), [true, false]);
+  }
 });
 
 Deno.test("a start loads more than is admitted while the process has room, and clients can still connect", () => {

@@ -91,7 +91,7 @@ siteTest("connections that arrive during a start do not take the room of stored 
   await Promise.all(Array.from({ length: 600 }, () => node.dial(1883)));
   await site.sleep(1_100);
   const connections = await node.metric("nss_mqtt_connections");
-  assert.ok(connections > 200 && connections < 300, `${connections} connections`);
+  assert.ok(connections > 150 && connections < 220, `${connections} connections`);
 });
 
 siteTest("each device that a burst has admitted can subscribe once", SMALL, async (site) => {
