@@ -16,6 +16,7 @@ export const POOL_MIN = 16 * MB;
 const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
 /** The share of the buffers for messages that mirrors and sources have yet to store. */
 const COPIES_SHARE = 1 / 4;
+const WORK_SHARE = 1 / 8;
 const IN_FLIGHT_MIN = 1 / 3;
 /** A read of small messages leaves many times its size as garbage. */
 const SCAN_SHARE = 1 / 256;
@@ -107,6 +108,8 @@ export class MemoryBudget implements MemoryReport {
    * caller asks again after it. The embedded NATS server sets it.
    */
   waitForOutput: (bytes: number) => Promise<void> | undefined = () => undefined;
+  /** Returns a promise while publishers must wait for the clients that keep reading. The embedded NATS server sets it. */
+  waitForReaders: () => Promise<void> | undefined = () => undefined;
   /** Whether stored state has yet to be read, and is not counted. The streaming server sets it. */
   isLoading: () => boolean = () => false;
   #items = emptyStateMemory();
@@ -137,6 +140,11 @@ export class MemoryBudget implements MemoryReport {
   /** The part of its usual size that a buffer may have now. */
   get bufferShare(): number {
     return Math.max(SPARE_MIN, 1 - (this.#state + this.clients) / this.pool);
+  }
+
+  /** The bytes that the objects of one kind of work in flight may take. They leave a multiple of that as garbage. */
+  get workBytes(): number {
+    return WORK_SHARE * this.bufferShare * this.pool;
   }
 
   /** As {@link bufferShare}, for publishes in flight. A full server still needs room for several of the largest. */
@@ -199,7 +207,8 @@ export class MemoryBudget implements MemoryReport {
 
   /** A connection that was admitted needs a few subscriptions, so those may go a little further. */
   admitsSubscription(bytes: number): boolean {
-    return this.admitsClient(bytes - SUBSCRIPTIONS_MORE * this.capacity);
+    return this.admitsClient(bytes - SUBSCRIPTIONS_MORE * this.capacity) ||
+      this.clients + bytes <= Math.min((1 - OVERHEAD_MIN) * this.capacity, this.capacity - this.#state);
   }
 
   /** Whether connections must return the buffers that they do not use. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
-import { headers } from "./support.ts";
+import { BUCKET, client, create, headers, SMALL } from "./support.ts";
 
 const TIGHT = { memory: 2 ** 26, config: "max_payload: 100KB, max_pending: 400KB" };
 const PAYLOAD = Array.from({ length: 10_000 }, (_, i) => i).join();
@@ -47,4 +47,34 @@ siteTest("a burst for many absent sessions is committed in batches of bounded le
   // A message has 101 records, so 21 fill a batch. A commit of that size fsyncs two files.
   assert.equal(syncs, 3 * 2);
   assert.equal((await (await site.connect("d99", PERSISTENT)).drain()).length, 60);
+});
+
+siteTest("a small server refuses the requests that it has no memory for", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  await nats.subscribe("got");
+  const resume = site.stallDisks();
+  await nats.publish("K.a", "1");
+  for (let i = 0; i < 2_500; i++) await nats.publish("$JS.API.STREAM.MSG.GET.K", `{"seq":1}`, { reply: "got" });
+  await site.sleep(100);
+  resume();
+  let served = 0;
+  for (let i = 0; i < 2_500; i++) if (!(await nats.next("got")).payload.includes(":10023")) served++;
+  assert.equal(Math.round(served / 100), 23);
+});
+
+siteTest("long lists of subjects are built one after the other", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  for (let i = 0; i < 5_000; i++) await nats.publish(`K.${i}`, "1");
+  await nats.subscribe("list");
+  for (let i = 0; i < 10; i++) {
+    await nats.publish("$JS.API.STREAM.INFO.K", `{"subjects_filter":">"}`, { reply: "list" });
+  }
+  const times = new Set();
+  for (let i = 0; i < 10; i++) {
+    assert.equal(JSON.parse((await nats.next("list")).payload).total, 5_000);
+    times.add(site.clock.now());
+  }
+  assert.ok(times.size > 5, `the lists arrive at ${times.size} times`);
 });

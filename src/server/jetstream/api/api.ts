@@ -52,8 +52,8 @@ import { NoMemory } from "../../memory/mod.ts";
 import { insufficientMemory } from "../limits/publish_memory.ts";
 import { required } from "../../../protocol/assert.ts";
 
-/** Further requests are refused while this many are in flight. */
-const IN_FLIGHT_MAX = 10_000;
+/** Further requests are refused while this many are in flight, or as many as the memory has room for. */
+const IN_FLIGHT_MAX = 10_000, REQUEST_BYTES = 900;
 /** The requests with a JSON reply that start in one turn. */
 const REQUESTS_PER_TURN = 32;
 /** The same for direct gets, which are cheaper. */
@@ -164,7 +164,7 @@ export interface ApiDependencies {
   readonly clustered: boolean;
   /** Called for each request that is refused because too many are in flight. */
   readonly overloaded?: () => void;
-  readonly memory?: { readonly budget: Pick<MemoryBudget, "reclaim"> } | undefined;
+  readonly memory?: { readonly budget: Pick<MemoryBudget, "reclaim" | "workBytes"> } | undefined;
   /** `strict: false` in the configuration. */
   readonly isLenient?: boolean | undefined;
   /** Commits the acks that retention has not seen yet. */
@@ -328,9 +328,9 @@ export class Api {
 
   /** `deposed` is called if the request is left to the next leader. */
   async #handle(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Promise<void> {
-    const { publisher, journal, flushAcks, clustered } = this.#deps;
+    const { publisher, journal, flushAcks, clustered, memory } = this.#deps;
     if (this.#held.takeReplied(operation, request)) return;
-    if (this.#inFlight >= IN_FLIGHT_MAX) {
+    if (this.#inFlight >= Math.min(IN_FLIGHT_MAX, (memory?.budget.workBytes ?? Infinity) / REQUEST_BYTES)) {
       this.total++;
       this.#deps.overloaded?.();
       const rejection = { error: ApiErrors.insufficientResources, status: "429 Too Many Requests" };

@@ -1,4 +1,5 @@
 /** Builds the stream info of the JetStream API. */
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ClusterPage } from "../../../ports/journal.ts";
 import { shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
@@ -23,9 +24,14 @@ export interface InfoDetails {
 const SUBJECTS_MAX = 100_000;
 /** The bytes that a subject's entry takes in addition to its name. */
 const COUNT_SIZE = 15;
+/** What an entry takes until the reply is sent. Long lists are therefore built one after the other. */
+const ENTRY_MEMORY = 256;
 
 export async function streamInfo(
-  stores: MessageStores & ClusterFacts & { readonly clock: Clock },
+  stores: MessageStores & ClusterFacts & {
+    readonly clock: Clock;
+    readonly memory?: { readonly budget: MemoryBudget } | undefined;
+  },
   channel: StreamChannel,
   cluster: ClusterPage | undefined,
   details: InfoDetails = {},
@@ -37,6 +43,8 @@ export async function streamInfo(
   const [last, lastAt] = [channel.last, lastTime(channel)];
   const deleted = gone > 0 && details.deleted === true ? channel.stream.contents.gaps(first, last, DELETED_MAX) : [];
   const oldest = count === 0 ? undefined : await readStored(stores, channel, first, last);
+  const listed = details.subjects === undefined ? 0 : Math.min(subjects, SUBJECTS_MAX);
+  for (let turn; listed > 0 && (turn = stores.memory?.budget.waitForOutput(listed * ENTRY_MEMORY));) await turn;
   const list = details.subjects === undefined ? undefined : listSubjects(channel, details);
   return {
     ...list?.paging,
