@@ -34,7 +34,7 @@ import { Subscriptions } from "./subscriptions.ts";
 import { resumeWill } from "./wills.ts";
 import { required } from "../../protocol/assert.ts";
 import { adoptRetained, isAdoptionDue } from "./adoption.ts";
-import { memoryOfAccount, usedShareOf } from "./account_memory.ts";
+import { memoryOfAccount, usedShareOf, waitForReaders } from "./account_memory.ts";
 import { overtake } from "./subscription_records.ts";
 import { QueueExpiry } from "./queue_expiry.ts";
 import { TopicOrder } from "./topic_order.ts";
@@ -345,14 +345,17 @@ export class AccountBroker {
   };
 
   async #run(): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, traffic } = this.#deps;
     let sliceEnd = clock.now() + SLICE_TIME;
     let count = 0;
     while (this.#tasks.length > 0) {
       for (const task of this.#tasks.splice(0)) {
         if (this.#isClosed) return;
+        const { sent } = traffic;
         const done = task();
         if (isLater(done)) await done;
+        const crowded = waitForReaders(this.#deps, sent);
+        if (crowded !== undefined) await crowded;
         const ready = this.#handlers?.parts.log.whenReady();
         if (isLater(ready)) await ready;
         if ((++count % STEPS_PER_CHECK > 0 && !isLater(done)) || clock.now() < sliceEnd) continue;

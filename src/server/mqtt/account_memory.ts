@@ -64,3 +64,11 @@ export function refusalOfReceipt({ host, held }: AccountParts, { receipts }: Ses
   return `${held.receipts} QoS 2 messages of the account wait for PUBREL: ` +
     "remove the sessions that send none, or give the server more memory";
 }
+
+/** A step that has delivered messages waits for their readers as a NATS publisher does. `sent` is the count before the step. */
+export function waitForReaders(
+  { traffic, memory }: Pick<AccountParts, "traffic" | "memory">,
+  sent: number,
+): Promise<void> | undefined {
+  return traffic.sent === sent ? undefined : memory?.budget.waitForReaders();
+}

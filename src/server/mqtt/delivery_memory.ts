@@ -4,7 +4,6 @@ import { TurnQueue } from "../../ports/time_slices.ts";
 import { assert } from "../../protocol/assert.ts";
 import type { MemoryBudget } from "../../protocol/memory_budget.ts";
 
-const BUFFER_SHARE = 1 / 8;
 /** What the broker and the node keep for an unacknowledged delivery. */
 const DELIVERY_BYTES = 256;
 /** Every connection may have this many in flight, so that clients that send no acks stop no others. */
@@ -24,7 +23,7 @@ export class DeliveryMemory {
 
   /** In bytes. */
   get limit(): number {
-    return this.#budget === undefined ? Infinity : BUFFER_SHARE * this.#budget.bufferShare * this.#budget.pool;
+    return this.#budget?.workBytes ?? Infinity;
   }
 
   /** How many deliveries a connection may have in flight now: as many as are still free. */

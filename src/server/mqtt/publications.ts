@@ -9,6 +9,7 @@ import type { Record } from "./session_log.ts";
 import type { Holders, Verdict } from "./tally.ts";
 
 const SUCCESS = [Reason.success];
+const RECIPIENT_BYTES = 128;
 
 type Failure = Extract<Verdict, { kind: "failed" }>;
 
@@ -29,20 +30,23 @@ export class Publications {
   readonly #parts: AccountParts;
   /** The receipts whose message is on its way to a stream. */
   readonly #offered = new WeakSet<Receipt>();
+  /** Of the messages with QoS 0 that wait for a commit. */
+  #waitingRecipients = 0;
 
   constructor(parts: AccountParts) {
     this.#parts = parts;
   }
 
   /** A message with QoS 0. It does not overtake those that wait for a stream. */
-  cast(session: Session, published: MqttMessage): void {
-    const { log, router, captures } = this.#parts;
+  cast(session: Session, published: MqttMessage): Awaitable<void> {
+    const { log, router, captures, deliveries } = this.#parts;
     const message = this.#withResponse(session, published);
     if (!captures.isIdle && captures.isCaptured(message.subject)) {
       return captures.cast(message, () => this.#castToSessions(session, message));
     }
     this.#castToSessions(session, message);
     log.after(() => router.publishToNats(message));
+    if (this.#waitingRecipients * RECIPIENT_BYTES > deliveries.limit) return log.settled();
   }
 
   /** A stream sends its ack to a response topic that the publisher may read. No other session gets that ack. */
@@ -71,7 +75,12 @@ export class Publications {
       if (refusal === undefined) retained.set(message, session);
       else this.#report(session, refusal);
     }
-    if (recipients.length > 0) log.after(() => router.cast(message, recipients));
+    if (recipients.length === 0) return;
+    this.#waitingRecipients += recipients.length;
+    log.after(() => {
+      this.#waitingRecipients -= recipients.length;
+      router.cast(message, recipients);
+    });
   }
 
   publish(publication: Publication): Awaitable<void> {

@@ -194,7 +194,7 @@ export class Queue {
   clear(): void {
     const { log } = this.#deps;
     for (const subject of [this.entrySubject, this.completionSubject, substituteSubjectOf(this)]) {
-      for (const sequence of log.sequencesOf(subject)) log.discard(sequence);
+      log.discardAll(subject);
     }
   }
 

@@ -56,6 +56,7 @@ export class QueueExpiry {
         this.#deadlines.delete(body);
         queues ??= new Map(Array.from(sessions.values(), ({ queue }) => [queue.entrySubject, queue]));
         for (const [entry, subject] of log.queuedAfter(body)) queues.get(subject)?.expire(entry, log.sizeOfBody(body));
+        await log.whenReady();
         if (pauses.isDue) await pauses.pause();
       }
     }

@@ -144,7 +144,9 @@ class Recovery {
           if (sequence === subject.last) retained.recovered(name);
           else log.discard(sequence);
         } else if (session === undefined) {
-          if (OWNED.test(name)) log.discard(sequence);
+          const isQueued = kind === Kind.entry || kind === Kind.completion;
+          if (!isQueued && OWNED.test(name)) log.discard(sequence);
+          else if (sequence === subject.first && OWNED.test(name)) log.discardAll(name);
         } else if (kind === Kind.entry) session.queue.recovered(sequence, bodySize, size > name.length + PLAIN_SIZE);
         else if (kind === Kind.session && sequence !== session.sequence) log.discard(sequence);
         from = sequence + 1;

@@ -18,6 +18,7 @@ import { runsOfSet } from "../../protocol/operations/sequence_runs.ts";
 import { type Awaitable, type Millis, millisFromNanos, nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import type { IndexedChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
+import { waitForReaders } from "./account_memory.ts";
 import { isSuitable, StreamUnusable } from "./broker_stream.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import {
@@ -38,7 +39,7 @@ export interface StoredSession {
 }
 
 /** No request is decided while the next batch has this size. A record in flight takes far more memory than its bytes. */
-const BATCH_BYTES = 1024 * 1024, BATCH_RECORDS = 2_048, RECORD_MEMORY = 4 * 1024;
+const BATCH_BYTES = 1024 * 1024, BATCH_RECORDS = 2_048, RECORD_MEMORY = 4 * 1024, REMOVAL_MEMORY = 256;
 /** How long a removal that nothing waits for may stay uncommitted. A crash repeats the deliveries that it ends. */
 const DISCARD_DELAY: Millis = 25;
 /** How long a write that no promise needs may wait for others, and how many bytes may wait. */
@@ -104,6 +105,8 @@ export class SessionLog {
   /** The removals that wait for the appends in flight, or for the next round. */
   #nextRemovals = new Set<Sequence>();
   #removalsInFlight = new Set<Sequence>();
+  /** The subjects with records that {@link discardAll} has yet to discard. */
+  readonly #abandoned = new Set<string>();
   #cancelTimer: Cancel | undefined;
   #cancelDeferred: Cancel | undefined;
   #next: Sequence;
@@ -278,6 +281,27 @@ export class SessionLog {
     });
   }
 
+  /** Removes the records of a subject that nobody reads any more, as many in each round as the memory has room for. */
+  discardAll(subject: string): void {
+    this.#abandoned.add(subject);
+    this.#discardAbandoned();
+  }
+
+  #discardAbandoned(): void {
+    const { index } = this;
+    for (const subject of this.#abandoned) {
+      for (let each = index.subject(subject)?.first ?? 0; each > 0; each = index.nextTo(each)) {
+        if (this.#hasManyRemovals) return this.#releaseRemovals();
+        if (!this.isRemoving(each)) this.discard(each);
+      }
+      this.#abandoned.delete(subject);
+    }
+  }
+
+  get #hasManyRemovals(): boolean {
+    return this.#removals.size * REMOVAL_MEMORY >= this.#deps.deliveries.limit;
+  }
+
   #releaseRemovals(): void {
     if (this.#removals.size === 0) return;
     this.#open.hasDueRemovals = true;
@@ -325,11 +349,11 @@ export class SessionLog {
   /** Resolves when the next batch can take more. */
   whenReady(): Awaitable<void> {
     const { packer } = this.#open;
-    if (packer === undefined) return;
     const records = Math.min(BATCH_RECORDS, this.#deps.deliveries.limit / RECORD_MEMORY);
-    if (packer.size < BATCH_BYTES && packer.count < records) return;
     // Deferred records alone start no commit.
-    this.#needAppends();
+    if (packer !== undefined && (packer.size >= BATCH_BYTES || packer.count >= records)) this.#needAppends();
+    else if (this.#hasManyRemovals) this.#releaseRemovals();
+    else return;
     return new Promise((resolve) => this.#onTaken = resolve);
   }
 
@@ -432,6 +456,7 @@ export class SessionLog {
     this.#isWriting = true;
     this.#write().then(() => {
       this.#isWriting = false;
+      if (this.#abandoned.size > 0 && !this.#isClosed) this.#discardAbandoned();
       if (this.#isDue) this.#schedule();
     }, (error) => this.#fail(error));
   }
@@ -479,7 +504,10 @@ export class SessionLog {
     // A callback may add further ones.
     for (const pauses = new Pauses(this.#deps.clock); batch.callbacks.length > 0;) {
       for (const [i, callback] of batch.callbacks.splice(0).entries()) {
+        const { sent } = this.#deps.traffic;
         if (!this.#isClosed) callback();
+        const crowded = waitForReaders(this.#deps, sent);
+        if (crowded !== undefined) await crowded;
         if (i % STEPS_PER_CHECK === STEPS_PER_CHECK - 1 && pauses.isDue) await pauses.pause();
       }
     }

@@ -6,7 +6,10 @@ function idleLog(): { log: SessionLog; scheduled: unknown[] } {
   const scheduled: unknown[] = [];
   const clock = { now: () => 0, soon: (run: unknown) => void scheduled.push(run), wakeAt: () => () => {} };
   const channel = { last: 0, stream: { index: { size: 0 } } };
-  return { log: new SessionLog({ clock } as never, channel as never, assert.ifError), scheduled };
+  return {
+    log: new SessionLog({ clock, deliveries: { limit: Infinity } } as never, channel as never, assert.ifError),
+    scheduled,
+  };
 }
 
 Deno.test("a batch is full at 2,048 records or a megabyte", () => {

@@ -1,13 +1,15 @@
 /** Many small messages for many MQTT clients of a small server. */
 import assert from "node:assert/strict";
 import { mock } from "node:test";
+import { Pauses } from "../../../src/ports/time_slices.ts";
+import { SubjectIndex } from "../../../src/streaming/contents/subject_index.ts";
 import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { BUCKET, client, create, fillKeys, SMALL } from "./support.ts";
 
 const COUNT = 1_000;
 
-async function queueFor(site: MqttSite, names: string[]) {
+async function queueFor(site: MqttSite, names: string[], more = {}) {
   for (const name of names) {
     const device = await site.connect(name, PERSISTENT);
     await device.subscribe("all");
@@ -15,7 +17,7 @@ async function queueFor(site: MqttSite, names: string[]) {
   }
   const publisher = await site.connect("publisher");
   for (let id = 1; id <= COUNT; id++) {
-    publisher.send({ cmd: "publish", topic: "all", payload: `${id}`, qos: 1, messageId: id });
+    publisher.send({ cmd: "publish", topic: "all", payload: `${id}`, qos: 1, messageId: id, ...more });
   }
   for (let id = 1; id <= COUNT; id++) await publisher.next("puback");
 }
@@ -63,14 +65,14 @@ siteTest("a long queue is read over many turns", {}, async (site) => {
 siteTest("new subscriptions copy few retained messages ahead, and get all in order", SMALL, async (site) => {
   const publisher = await site.connect("publisher");
   const topics = Array.from({ length: 1_100 }, (_, i) => `state/${i}`);
-  for (const topic of topics) await publisher.publish(topic, "1", 0, { retain: true });
+  for (const topic of topics) await publisher.publish(topic, "1", 1, { retain: true });
   for (let i = 0; i < 100; i++) await publisher.subscribe(`other/${i}`);
   await fill(site);
   for (const qos of [0, 1] as const) {
     const device = await site.connect(`d${qos}`);
     await device.subscribe("state/#", qos);
-    await site.sleep(100);
-    assert.ok(await site.leader!.metric("nss_mqtt_queued_messages") < 60);
+    const sent = await sentTo(site, `d${qos}`);
+    assert.ok(qos === 0 ? sent === topics.length : sent > 32 && sent < 100, `${sent} are sent without an ack`);
     for (const topic of topics) assert.equal((await device.receive()).topic, topic);
     assert.deepEqual(await device.drain(), []);
   }
@@ -86,10 +88,19 @@ siteTest("connections that arrive during a start do not take the room of stored 
   await addLargeSessions(site, 100);
   assert.ok(await fill(site) > 100);
   node.kill();
-  node.start();
-  await site.until(() => node.dial(1883).then(() => true, () => false));
-  await Promise.all(Array.from({ length: 600 }, () => node.dial(1883)));
-  await site.sleep(1_100);
+  // Work takes no virtual time otherwise.
+  const slowed = [
+    mock.getter(Pauses.prototype, "isDue", () => true),
+    mock.method(Pauses.prototype, "pause", () => site.sleep(2)),
+  ];
+  try {
+    node.start();
+    await site.until(() => node.dial(1883).then(() => true, () => false));
+    await Promise.all(Array.from({ length: 600 }, () => node.dial(1883)));
+    await site.sleep(1_500);
+  } finally {
+    for (const each of slowed) each.mock.restore();
+  }
   const connections = await node.metric("nss_mqtt_connections");
   assert.ok(connections > 150 && connections < 220, `${connections} connections`);
 });
@@ -110,4 +121,61 @@ siteTest("a warning precedes the limit of an account's sessions", SMALL, async (
   await addLargeSessions(site, 130);
   await site.sleep(5_000);
   assert.equal((await warnings())?.[0], "wills take 94 %");
+});
+
+for (const cause of ["a clean start", "a clean start before a crash", "the expiry of messages"]) {
+  siteTest(`${cause} removes long queues in several commits`, SMALL, async (site) => {
+    const [node, names] = [site.leader!, Array.from({ length: 30 }, (_, i) => `d${i}`)];
+    await queueFor(site, names, { properties: { messageExpiryInterval: 20 } });
+    const stored = async () => (await (await node.nats()).api("STREAM.INFO.$MQTT_broker")).state.messages;
+    const { removeAll } = SubjectIndex.prototype;
+    let [largest, mayCrash] = [0, cause.includes("crash")];
+    const removal = mock.method(SubjectIndex.prototype, "removeAll", function (this: SubjectIndex, all: number[]) {
+      largest = Math.max(largest, all.length);
+      if (mayCrash && all.length > COUNT) site.clock.soon(() => mayCrash && node.kill());
+      removeAll.call(this, all);
+    });
+    try {
+      if (cause.includes("expiry")) await site.sleep(20_000);
+      else await Promise.allSettled(names.map((name) => site.connect(name)));
+      await site.sleep(2_000);
+      assert.equal(node.isUp, !mayCrash);
+      mayCrash = false;
+      if (!node.isUp) await node.restart().then(() => site.sleep(2_000));
+    } finally {
+      removal.mock.restore();
+    }
+    assert.ok(largest > COUNT && largest < 10_000, `${largest} records are removed at once`);
+    assert.ok(await stored() < 100);
+  });
+}
+
+siteTest("a burst with QoS 0 waits for many slow readers, and reaches all", SMALL, async (site) => {
+  const [node, count] = [site.leader!, 200];
+  const devices = await Promise.all(Array.from({ length: 60 }, (_, i) => site.connect(`d${i}`)));
+  for (const device of devices) {
+    await device.subscribe("all", 0);
+    const end = [...site.net.open].find(({ other }) => other === device.connection)!;
+    const write = end.write.bind(end);
+    end.write = (bytes) => site.sleep(bytes.length / 100).then(() => write(bytes));
+  }
+  const publisher = await site.connect("publisher");
+  for (let i = 0; i < count; i++) await publisher.publish("all", "x".repeat(2_000), 0);
+  await site.sleep(100);
+  const { connections } = await node.page("/connz");
+  const pending = connections.reduce((sum: number, each: { pending_bytes: number }) => sum + each.pending_bytes, 0);
+  assert.ok(pending > 1e6 && pending < 5e6, `${pending} bytes wait`);
+  await site.until(() => devices.every(({ inbox }) => inbox.length === count));
+});
+
+siteTest("many publishers with QoS 0 are not read while the broker waits for its disk", SMALL, async (site) => {
+  const devices = await Promise.all(Array.from({ length: 50 }, (_, i) => site.connect(`d${i}`)));
+  const read = async () => (await site.leader!.page("/varz")).in_msgs;
+  const [before, resume] = [await read(), site.stallDisks()];
+  devices[0]!.send({ cmd: "publish", topic: "first", payload: "1", qos: 1, messageId: 1, retain: true });
+  for (const device of devices) for (let i = 0; i < 300; i++) await device.publish("state", "1", 0);
+  await site.sleep(100);
+  assert.ok(await read() - before < 5_000, `${await read() - before} are read`);
+  resume();
+  await site.until(async () => await read() - before > 15_000);
 });

@@ -1,5 +1,6 @@
 /** The commands `session` and `retained`. */
 import assert from "node:assert/strict";
+import { connect as connectNats } from "@nats-io/transport-node";
 import { systemNetwork } from "../../../src/system/mod.ts";
 import { adminClientOf } from "../../support/admin_client.ts";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
@@ -78,4 +79,12 @@ scenario("a list of more retained messages than a page has each topic once, in o
   for (const [i, topic] of topics.entries()) await device.publish(topic, "1", i % 500 === 1 ? 1 : 0, { retain: true });
   const { json } = await adminClientOf(url)("retained", "ls", "--json", "-user", "own", "-pass", "own");
   assert.deepEqual(json.map(({ topic }: { topic: string }) => topic), topics.sort());
+  const nats = await connectNats({ servers: url, user: "own", pass: "own" });
+  fixture.finally(() => nats.close());
+  const ask = async (command: string, request: object) =>
+    (await nats.request(`_STAN.admin.test-cluster.retained.${command}`, JSON.stringify(request), { timeout: 30_000 }))
+      .json<Record<string, number>>();
+  const { total, before } = await ask("ls", { limit: 0 });
+  await device.publish("meter/later", "1", 1, { retain: true });
+  assert.deepEqual([total, (await ask("rm", { filter: "meter/#", before })).removed], [5_002, 5_002]);
 });

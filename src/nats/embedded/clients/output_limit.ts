@@ -62,6 +62,11 @@ export class OutputLimit {
     return this.#limitWith(Math.min(limits.maxPending, POOL_SHARE * memory.pool));
   }
 
+  /** Set while publishers must wait. */
+  get pause(): Promise<void> | undefined {
+    return this.#pause;
+  }
+
   get arePeersCrowded(): boolean {
     return this.#server.peerOutput.isCrowded;
   }

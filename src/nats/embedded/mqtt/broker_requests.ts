@@ -17,7 +17,7 @@ import type { Attachment, Uplink } from "./uplink.ts";
 /** The connection is not read while its requests without a reply have this size. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /** What a request, and each of its filters, counts for besides its text and message. */
-const REQUEST_BYTES = 256;
+const REQUEST_BYTES = 1_024;
 
 export interface RequestOwner {
   readonly id: number;
@@ -84,7 +84,11 @@ export class BrokerRequests implements Attachment {
   cast(message: MqttMessage): void {
     this.#uplink.send({ kind: "cast", connection: this.#owner.id, message });
     this.#castBytes += sizeOf(message);
-    if (this.#castBytes >= WINDOW_BYTES / 4) this.request({ kind: "barrier" }, () => {});
+    // Only a request counts towards the node's limit, so each connection may leave no more than its share uncounted.
+    const { pendingLimit, attachments } = this.#uplink;
+    if (this.#castBytes >= Math.min(WINDOW_BYTES / 4, pendingLimit / attachments.size)) {
+      this.request({ kind: "barrier" }, () => {});
+    }
   }
 
   acknowledge(kind: Extract<ConnectionRequest["kind"], "received" | "completed">, sequence: number): void {

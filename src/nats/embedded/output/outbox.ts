@@ -204,14 +204,15 @@ export class Outbox {
   }
 
   #enlarge(size: number): void {
-    const small = this.buffer.length < LARGE_SLAB && this.length + size <= LARGE_SLAB;
+    const staysSmall = this.#slabs.isShort && this.pending < LARGE_SLAB;
+    const small = !staysSmall && this.buffer.length < LARGE_SLAB && this.length + size <= LARGE_SLAB;
     if (this.length > 0 && !small) {
       const slack = this.buffer.length - this.length;
       this.#full.push({ slab: this.buffer, length: this.length, slack });
       this.#slack += slack;
       this.queued += this.length;
       this.length = 0;
-      this.buffer = this.#slabs.take(Math.max(size, LARGE_SLAB));
+      this.buffer = this.#slabs.take(staysSmall ? size : Math.max(size, LARGE_SLAB));
       return;
     }
     const slab = this.#slabs.take(this.length + size);

@@ -127,3 +127,13 @@ Deno.test("connections leave the spared bytes free, up to half of the limit", ()
     assert.equal(LIMIT - total.bytes, free);
   }
 });
+
+Deno.test("in a shortage, an outbox holds no buffer that is mostly empty", () => {
+  const slabs = new Slabs();
+  slabs.payloads.isEnabled = true;
+  const { outbox, send } = peerOf(new PeerOutput(() => LIMIT), slabs);
+  for (let i = 0; i < 1_000; i++) {
+    send(100);
+    assert.ok(outbox.memory <= 2 * outbox.pending + 8_192 && slabs.allocated >= outbox.pending, `message ${i}`);
+  }
+});

@@ -27,9 +27,16 @@ export class Slabs {
 
   /** Returns a buffer of at least `size` bytes with arbitrary content. */
   take(size: number): Uint8Array {
+    // A shortage is reviewed only after allocations.
+    if (size <= SMALL_SLAB && this.isShort) this.allocated += SMALL_SLAB;
     if (size <= SMALL_SLAB) return this.#small.pop() ?? new Uint8Array(SMALL_SLAB);
     if (size <= LARGE_SLAB) return this.#large.pop() ?? this.#allocate(LARGE_SLAB);
     return this.#allocate(size);
+  }
+
+  /** Whether much output waits, so that it must not be held in buffers that are mostly empty. */
+  get isShort(): boolean {
+    return this.payloads.isEnabled;
   }
 
   #allocate(size: number): Uint8Array {
