@@ -150,23 +150,34 @@ for (const cause of ["a clean start", "a clean start before a crash", "the expir
   });
 }
 
-siteTest("a burst with QoS 0 waits for many slow readers, and reaches all", SMALL, async (site) => {
-  const [node, count] = [site.leader!, 200];
-  const devices = await Promise.all(Array.from({ length: 60 }, (_, i) => site.connect(`d${i}`)));
-  for (const device of devices) {
-    await device.subscribe("all", 0);
-    const end = [...site.net.open].find(({ other }) => other === device.connection)!;
-    const write = end.write.bind(end);
-    end.write = (bytes) => site.sleep(bytes.length / 100).then(() => write(bytes));
-  }
-  const publisher = await site.connect("publisher");
-  for (let i = 0; i < count; i++) await publisher.publish("all", "x".repeat(2_000), 0);
-  await site.sleep(100);
-  const { connections } = await node.page("/connz");
-  const pending = connections.reduce((sum: number, each: { pending_bytes: number }) => sum + each.pending_bytes, 0);
-  assert.ok(pending > 1e6 && pending < 5e6, `${pending} bytes wait`);
-  await site.until(() => devices.every(({ inbox }) => inbox.length === count));
-});
+for (const protocol of ["MQTT", "NATS"]) {
+  siteTest(`a burst over ${protocol} waits for many slow readers, and reaches all`, SMALL, async (site) => {
+    const [node, count] = [site.leader!, 200];
+    const devices = await Promise.all(Array.from({ length: 60 }, (_, i) => site.connect(`d${i}`)));
+    for (const device of devices) {
+      await device.subscribe("all", 0);
+      const end = [...site.net.open].find(({ other }) => other === device.connection)!;
+      const write = end.write.bind(end);
+      end.write = (bytes) => site.sleep(bytes.length / 100).then(() => write(bytes));
+    }
+    const payload = "x".repeat(2_000);
+    const publishers = await Promise.all(
+      Array.from({ length: 4 }, (_, i) => protocol === "MQTT" ? site.connect(`p${i}`) : node.nats()),
+    );
+    for (const publisher of publishers) {
+      if (publisher instanceof MqttWire) {
+        for (let i = 0; i < count / 4; i++) await publisher.publish("all", payload, 0);
+      } else {await publisher.connection.write(
+          new TextEncoder().encode(`PUB all 2000\r\n${payload}\r\n`.repeat(count / 4)),
+        );}
+    }
+    await site.sleep(100);
+    const { connections } = await node.page("/connz");
+    const pending = connections.reduce((sum: number, each: { pending_bytes: number }) => sum + each.pending_bytes, 0);
+    assert.ok(pending > 1e6 && pending < 6e6, `${pending} bytes wait`);
+    await site.until(() => devices.every(({ inbox }) => inbox.length === count));
+  });
+}
 
 siteTest("many publishers with QoS 0 are not read while the broker waits for its disk", SMALL, async (site) => {
   const devices = await Promise.all(Array.from({ length: 50 }, (_, i) => site.connect(`d${i}`)));

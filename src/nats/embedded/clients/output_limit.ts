@@ -80,11 +80,11 @@ export class OutputLimit {
 
   /** Called before output is added. It may close any client. */
   check(): void {
-    if (!this.#isReviewDue) return;
-    this.#review();
+    if (this.#isReviewDue) this.#review();
+    else if (!this.#isFull) return;
     const publisher = this.#server.turn.source;
     // A connection to another server carries the messages of many.
-    if (this.#pause !== undefined && this.#isClient(publisher)) publisher.heldBack = this.#pause;
+    if (this.#pause !== undefined && this.#isClient(publisher)) publisher.holdNextFrame(this.#pause);
   }
 
   /** Returns a promise while no stored message should be read. It may close any client. */

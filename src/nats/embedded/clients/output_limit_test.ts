@@ -24,6 +24,10 @@ class Reader {
     server.sessions.set(id, this);
   }
 
+  holdNextFrame(ready: Promise<void>) {
+    this.heldBack = ready;
+  }
+
   send(head: string, payload: Uint8Array): void {
     this.server.output.check();
     if (this.closed) return;

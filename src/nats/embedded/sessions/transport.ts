@@ -272,6 +272,11 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
     this.#waitFor = done;
   }
 
+  /** As {@link heldBack}, also for the frames that are read already. With many subscribers, each causes much output. */
+  holdNextFrame(ready: Promise<void>): void {
+    this.#waitFor ??= readyInTime(ready, this.server.clock);
+  }
+
   /** Whether the server has stopped reading, so that the peer's silence means nothing. */
   protected get isWaiting(): boolean {
     return this.#waitFor !== undefined || this.#meter.isWaiting;
