@@ -283,6 +283,8 @@ export class SessionLog {
 
   /** Removes the records of a subject that nobody reads any more, as many in each round as the memory has room for. */
   discardAll(subject: string): void {
+    // A session without a committed record can pass its id on to another.
+    if (this.index.subject(subject) === undefined) return;
     this.#abandoned.add(subject);
     this.#discardAbandoned();
   }
