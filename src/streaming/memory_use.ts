@@ -65,13 +65,23 @@ export function countMemory({ channels, clients }: State, sums: StateMemory): vo
   }
 }
 
-/** Lets each subscription have `more` messages pending than it has now. Each ack still makes room for a delivery. */
+/**
+ * Lets the subscriptions together have `more` messages pending than they have now, or fewer if it is negative. Those that have
+ * reached the minimum get equal parts of that.
+ */
 export function limitPending(context: Context, more: number): void {
+  let busy = 0;
+  for (const { subscriptions } of context.state.channels.values()) {
+    for (const { pending } of subscriptions.values()) if (pending.size >= PENDING_MIN) busy++;
+  }
+  const part = Math.trunc(more / Math.max(1, busy));
+  const limitAt = (size: number) => Math.min(Math.max(PENDING_MIN, size + part), PENDING_UNLIMITED);
   for (const channel of context.state.channels.values()) {
+    channel.firstPendingMax = limitAt(0);
     for (const subscription of channel.subscriptions.values()) {
       const { pending, pendingMax, maxInFlight, consumer } = subscription;
       const wasHeld = pendingMax < maxInFlight && isFull(subscription);
-      subscription.pendingMax = Math.min(Math.max(PENDING_MIN, pending.size + more), PENDING_UNLIMITED);
+      subscription.pendingMax = limitAt(pending.size);
       if (!wasHeld || subscription.pendingMax <= pendingMax) continue;
       context.askMore(channel);
       if (consumer !== undefined) context.askDispatch(consumer);

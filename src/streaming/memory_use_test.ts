@@ -55,9 +55,21 @@ Deno.test("a limit on pending messages leaves 16, and raising it resumes the del
   driver.add(...new Array<string>(30).fill("a.a"));
   assert.deepEqual([driver.pull(consumer, 99).length, driver.received(inbox).length], [16, 16]);
   assert.deepEqual(driver.effectsOf(() => driver.machine.limitPending(0)), []);
-  for (const [more, expected] of [[2, 4], [Infinity, 24]] as const) {
+  for (const [more, expected] of [[4, 4], [Infinity, 24]] as const) {
     driver.machine.limitPending(more);
     driver.settle();
     assert.equal(driver.received().length, expected);
   }
+});
+
+Deno.test("only the busy subscriptions share a change of the limit, also a negative one", () => {
+  const driver = new StreamDriver();
+  const consumers = ["a", "b", "idle"].map((name) => driver.named(name));
+  driver.add(...new Array<string>(30).fill("a.a"));
+  for (const consumer of consumers.slice(0, 2)) driver.pull(consumer, 30);
+  for (const [more, expected] of [[40, [50, 50, 20]], [-10, [25, 25, 16]], [-100, [16, 16, 16]]] as const) {
+    driver.machine.limitPending(more);
+    assert.deepEqual([...driver.own.subscriptions.values()].map(({ pendingMax }) => pendingMax), expected);
+  }
+  assert.equal(driver.pull(driver.named("new"), 30).length, 16);
 });

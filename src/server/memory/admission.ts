@@ -70,6 +70,8 @@ export class MemoryAdmission {
   #reserved = 0;
   #isLimitingPending = false;
   #hasLimitedPending = false;
+  /** Whether the state was counted after the last review of the pending messages. */
+  #hasNewCount = false;
 
   constructor(deps: AdmissionDependencies) {
     this.#deps = deps;
@@ -124,11 +126,13 @@ export class MemoryAdmission {
 
   /** Messages have become pending. */
   delivered(count: number): void {
-    if ((this.#debit += count * MEMORY_OF.pendingMessage) <= this.#credit || this.#isLimitingPending) return;
+    this.#debit += count * MEMORY_OF.pendingMessage;
+    if ((this.#debit <= this.#credit && !this.#hasNewCount) || this.#isLimitingPending) return;
     this.#isLimitingPending = true;
     this.#deps.clock.soon(() => {
       this.#isLimitingPending = false;
-      if (this.#countAgain()) this.#limitPending();
+      if (this.#debit > this.#credit) this.#countAgain();
+      if (this.#hasNewCount) this.#limitPending();
     });
   }
 
@@ -173,6 +177,7 @@ export class MemoryAdmission {
     budget.setState(sums);
     this.#members = memberBudgets(journal, machine.state);
     this.#countedAt = now;
+    this.#hasNewCount = true;
     this.#countedChanges = machine.changes.position();
     this.#debit = 0;
     this.#credit = Math.min(this.#leastRoom("addition")[0] / 2, DEBIT_SHARE * budget.capacity);
@@ -195,14 +200,18 @@ export class MemoryAdmission {
     return least;
   }
 
-  /** Subscriptions get a limit only while one of them could take the rest of the room before the next count. */
+  /**
+   * Deliveries can wait, and publishes and connections cannot, so pending messages leave as much room as they take.
+   * Subscriptions get a limit only while one of them could exceed that before the next count.
+   */
   #limitPending(): void {
     const { machine, outbound, budget } = this.#deps;
-    const [room] = this.#leastRoom("reader");
+    this.#hasNewCount = false;
+    const room = (this.#leastRoom("reader")[0] - budget.items.pending_messages) / 2;
     const isNear = machine.leading && room < 4 * DEBIT_SHARE * budget.capacity;
     if (!isNear && !this.#hasLimitedPending) return;
     this.#hasLimitedPending = isNear;
-    machine.limitPending(isNear ? Math.max(0, Math.floor(room / MEMORY_OF.pendingMessage)) : Infinity);
+    machine.limitPending(isNear ? room / MEMORY_OF.pendingMessage : Infinity);
     outbound.perform(machine.takeEffects());
   }
 

@@ -175,6 +175,8 @@ interface ChannelFields {
   directConsumers: number;
   /** The highest id ever given. */
   lastSubscriptionId: number;
+  /** Local: the `pendingMax` of a new subscription, once memory has been short. */
+  firstPendingMax?: number;
   /** Set until the restore that has created the channel ends. */
   restoreMark: RestoreMark | undefined;
   /** Leader only: last publish, or creation (monotonic). */

@@ -37,7 +37,7 @@ export function subscriptionOf(
     inboxBytes: encoder.encode(record.inbox),
     ackInbox: record.ackInbox,
     maxInFlight: record.maxInFlight,
-    pendingMax: PENDING_UNLIMITED,
+    pendingMax: channel.firstPendingMax ?? PENDING_UNLIMITED,
     ackWaitInSecs: record.ackWaitInSecs,
     group,
     consumer: undefined,

@@ -110,14 +110,16 @@ siteTest("pending messages stop growing, and each ack makes room for a delivery"
   }
   await site.sleep(3_000);
   const held = nats.messages.length;
-  assert.ok(held > 3_000 && held < 10_000, `${held} are pending`);
+  assert.ok(held > 1_000 && held < 4_000, `${held} are pending`);
+  assert.equal(await addConsumer(nats, "Q", "late"), undefined);
   const last = nats.messages.at(-1)!;
   await nats.publish(last.reply, "");
   await site.sleep(100);
   assert.equal(nats.messages.length, held + 1);
   await nats.api("STREAM.PURGE.K");
   await site.sleep(3_000);
-  assert.ok(nats.messages.length > held + 1 && nats.messages.length % 3_000 === 0, `${nats.messages.length} messages`);
+  // Half of the room that readers have.
+  assert.equal(Math.round(nats.messages.length / 1_000), 19);
 });
 
 siteTest("the member with the smallest budget decides, also while it is down", { ...LARGE, nodes: 3 }, async (site) => {
