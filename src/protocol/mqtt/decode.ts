@@ -211,6 +211,7 @@ function readConnect(reader: FieldReader, onVersion?: (version: Version) => void
     receiveMaximum: positive(properties, Property.receiveMaximum) ?? PACKET_ID_MAX,
     maxPacketSize: positive(properties, Property.maximumPacketSize) ?? Infinity,
     topicAliasMaximum: numberIn(properties, Property.topicAliasMaximum) ?? 0,
+    takesReasonStrings: version === 5 && numberIn(properties, Property.requestProblemInformation) !== 0,
     hasAuthenticationMethod: properties.values.has(Property.authenticationMethod),
   };
 }

@@ -37,8 +37,17 @@ export function encodeConnack(version: Version, reason: number, isPresent: boole
     : packet(PacketType.connack, Uint8Array.of(flags, RETURN_CODES.get(reason) ?? SERVER_UNAVAILABLE));
 }
 
-export function encodeAck(version: Version, type: AckPacket["type"], id: number, reason: number): Uint8Array {
+export function encodeAck(
+  version: Version,
+  type: AckPacket["type"],
+  id: number,
+  reason: number,
+  text?: string,
+): Uint8Array {
   const hasReason = version === 5 && reason !== Reason.success;
+  if (hasReason && text !== undefined) {
+    return packet(type, Uint8Array.of(id >> 8, id, reason), withLength([[Property.reasonString, text]]));
+  }
   // `Uint8Array.of` is several times slower.
   const ack = new Uint8Array(hasReason ? 5 : 4);
   ack[0] = type << 4 | (type === PacketType.pubrel ? 2 : 0);
@@ -49,8 +58,11 @@ export function encodeAck(version: Version, type: AckPacket["type"], id: number,
   return ack;
 }
 
-export function encodeSuback(version: Version, id: number, reasons: readonly number[]): Uint8Array {
-  if (version === 5) return packet(PacketType.suback, Uint8Array.of(id >> 8, id, 0), Uint8Array.from(reasons));
+export function encodeSuback(version: Version, id: number, reasons: readonly number[], text?: string): Uint8Array {
+  if (version === 5) {
+    const properties = withLength([[Property.reasonString, text]]);
+    return packet(PacketType.suback, Uint8Array.of(id >> 8, id), properties, Uint8Array.from(reasons));
+  }
   const codes = Uint8Array.from(reasons, (reason) => isFailure(reason) ? Reason.unspecified : reason);
   return packet(PacketType.suback, Uint8Array.of(id >> 8, id), codes);
 }

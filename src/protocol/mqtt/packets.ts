@@ -86,6 +86,8 @@ export interface ConnectPacket {
   readonly receiveMaximum: number;
   readonly maxPacketSize: number;
   readonly topicAliasMaximum: number;
+  /** Whether acks may have a reason string. CONNACK and DISCONNECT always may. */
+  readonly takesReasonStrings: boolean;
   readonly hasAuthenticationMethod: boolean;
 }
 

@@ -190,3 +190,38 @@ siteTest("many publishers with QoS 0 are not read while the broker waits for its
   resume();
   await site.until(async () => await read() - before > 15_000);
 });
+
+siteTest("ack_wait keeps payloads once, within a limit", { ...SMALL, mqtt: 'ack_wait: "5s"' }, async (site) => {
+  const publisher = await site.connect("publisher");
+  // Each round needs the memory that the one before has freed.
+  for (const [round, end] of ["ack", "drop", "ack"].entries()) {
+    const devices = [await site.connect(`a${round}`, {}, 4), await site.connect(`b${round}`, {}, 4)];
+    for (const device of devices) await device.subscribe(`to/${round}`);
+    for (let i = 0; i < 6; i++) await publisher.publish(`to/${round}`, new Uint8Array(500_000).fill(10 * round + i));
+    await site.sleep(7_000);
+    const sent = devices.flatMap(({ inbox }) => inbox).filter((packet) => packet.cmd === "publish");
+    const repeated = sent.filter(({ dup }) => dup).map(({ payload }) => Number(payload[0]) - 10 * round);
+    assert.deepEqual([sent.length - repeated.length, repeated.sort()], [12, [0, 0, 1, 1, 2, 2, 3, 3, 4]]);
+    for (const device of devices) await (end === "ack" ? device.drain() : device.drop());
+    await site.sleep(100);
+  }
+});
+
+siteTest("a refusal for memory names the remedy, if the client takes that", SMALL, async (site) => {
+  const options = [{}, { requestProblemInformation: false }, { maximumPacketSize: 100 }];
+  const devices = await Promise.all(options.map((properties, i) => site.connect(`d${i}`, { properties })));
+  await fill(site);
+  const topic = "t".repeat(60_000);
+  for (const [i, device] of devices.entries()) {
+    device.send({ cmd: "publish", topic, payload: "1", qos: 1, retain: true, messageId: 1 });
+    const subscriptions = Array.from({ length: 20 }, (_, i) => ({ topic: topic + i, qos: 1 }));
+    for (const each of subscriptions) device.send({ cmd: "subscribe", messageId: 2, subscriptions: [each] });
+    const puback = await device.next("puback");
+    let suback;
+    for (const _ of subscriptions) suback = await device.next("suback");
+    assert.deepEqual([puback.reasonCode, suback?.granted], [0x97, [0x97]]);
+    for (const ack of [puback, suback]) {
+      assert.match(ack?.properties?.reasonString ?? "", i === 0 ? /^insufficient memory: .*purge/ : /^$/);
+    }
+  }
+});

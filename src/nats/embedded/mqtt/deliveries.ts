@@ -17,6 +17,7 @@ import {
 } from "../../../protocol/mqtt/mod.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { type Established, TOPIC_ALIAS_MAXIMUM } from "./established.ts";
+import type { KeptDelivery } from "./kept_deliveries.ts";
 import type { Name } from "./names.ts";
 import { admitDelivery, type Refusal } from "./rights.ts";
 
@@ -30,7 +31,7 @@ interface InFlight {
   /** The packet that the client must send next. With `pubrel` the broker's commit is awaited instead. */
   awaits: AckPacket["type"];
   /** Kept only if it may be sent again, with the time at which it last was. */
-  resend?: { readonly delivery: Delivery; at: Millis } | undefined;
+  resend?: { readonly kept: KeptDelivery; at: Millis } | undefined;
 }
 
 /** New messages with QoS 0 are dropped at four times this size, so retained ones leave space for them. */
@@ -70,14 +71,15 @@ export class Deliveries {
     }
     if (sequence <= this.#lastSequence) return this.#skip(delivery);
     this.#lastSequence = sequence;
-    const sent = this.#write(delivery, id);
+    const isSent = this.#write(delivery, id);
     // A client that has gone must get the message from its next connection.
     if (client.closed) return;
-    if (sent !== undefined) {
-      const isTimed = terms.version < 5 && port.options.ackWait > 0;
-      const resend = isTimed ? { delivery: sent, at: client.server.clock.now() } : undefined;
+    this.#cancelResend(known);
+    if (isSent) {
+      const kept = terms.version < 5 && port.options.ackWait > 0 ? port.kept.keep(delivery) : undefined;
+      const resend = kept && { kept, at: client.server.clock.now() };
       this.#inFlight.set(id, { sequence, awaits: qos === 1 ? PacketType.puback : PacketType.pubrec, resend });
-      if (isTimed) this.#resendLater();
+      if (resend !== undefined) this.#resendLater();
     } else if (qos === 2 && delivery.isDuplicate) {
       // The client may hold the identifier from an earlier connection, and only PUBREL frees it.
       this.#inFlight.set(id, { sequence, awaits: PacketType.pubrel });
@@ -97,7 +99,9 @@ export class Deliveries {
   /** The broker has committed the PUBREC. */
   release(sequence: Sequence, id = packetIdOf(sequence)): void {
     const { client, terms } = this.#shared;
-    if (this.#inFlight.get(id)?.awaits === PacketType.pubcomp) return;
+    const known = this.#inFlight.get(id);
+    if (known?.awaits === PacketType.pubcomp) return;
+    this.#cancelResend(known);
     this.#inFlight.set(id, { sequence, awaits: PacketType.pubcomp });
     client.write(encodeAck(terms.version, PacketType.pubrel, id, Reason.success));
   }
@@ -108,8 +112,9 @@ export class Deliveries {
     if (type === PacketType.pubrec && !isFailure(reason)) this.#releaseAgain(id, known);
     if (known?.awaits !== type) return;
     const isEnd = type !== PacketType.pubrec || isFailure(reason);
+    this.#cancelResend(known);
     if (isEnd) this.#inFlight.delete(id);
-    else Object.assign(known, { awaits: PacketType.pubrel, resend: undefined });
+    else known.awaits = PacketType.pubrel;
     this.#shared.requests.acknowledge(isEnd ? "completed" : "received", known.sequence);
   }
 
@@ -130,20 +135,27 @@ export class Deliveries {
 
   stop(): void {
     this.#cancelTimer?.();
+    for (const each of this.#inFlight.values()) this.#cancelResend(each);
   }
 
-  /** Returns the delivery to keep, with the shared payload; `undefined` if the client may not or cannot receive it. */
-  #write(delivery: Delivery, id: number): Delivery | undefined {
+  #cancelResend(known: InFlight | undefined): void {
+    if (known?.resend === undefined) return;
+    this.#shared.port.kept.release(known.resend.kept);
+    known.resend = undefined;
+  }
+
+  /** Returns `false` if the client may not or cannot receive it. */
+  #write(delivery: Delivery, id: number): boolean {
     const { client, port, terms: { version, maxPacketSize } } = this.#shared;
     const name = port.names.ofSubject(delivery.message.subject);
-    if (name === undefined || !admitDelivery(client, name, delivery)) return undefined;
+    if (name === undefined || !admitDelivery(client, name, delivery)) return false;
     const packet = this.#withAlias(delivery, id, name) ?? new OutgoingPublish(version, delivery, id, name.topic, 0);
     if (packet.size > maxPacketSize) {
       this.#drop({ reason: Reason.tooLarge, text: `a message exceeds its maximum packet size of ${maxPacketSize}` });
-      return undefined;
+      return false;
     }
-    const payload = client.writePublish(packet);
-    return payload === undefined ? delivery : { ...delivery, message: { ...delivery.message, payload } };
+    client.writePublish(packet);
+    return true;
   }
 
   #drop(why: Refusal): void {
@@ -176,7 +188,7 @@ export class Deliveries {
       for (const [id, { resend }] of this.#inFlight) {
         if (resend === undefined || resend.at + ackWait > clock.now()) continue;
         resend.at = clock.now();
-        if (isIdle) this.#write({ ...resend.delivery, isDuplicate: true }, id);
+        if (isIdle) this.#write(resend.kept.delivery, id);
       }
       this.#cancelTimer = undefined;
       if (!client.closed) this.#resendLater();

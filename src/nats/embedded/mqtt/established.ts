@@ -3,6 +3,7 @@ import type { ConnectPacket, OutgoingPublish } from "../../../protocol/mqtt/mod.
 import type { Client } from "../clients/mod.ts";
 import type { MqttOptions } from "../mqtt_options.ts";
 import type { BrokerRequests } from "./broker_requests.ts";
+import type { KeptDeliveries } from "./kept_deliveries.ts";
 import type { Names } from "./names.ts";
 import type { Refusal } from "./rights.ts";
 
@@ -17,14 +18,28 @@ export interface Established {
     disconnect(refusal: Refusal): void;
     /** Logs a refusal that leaves the connection open. */
     report(refusal: Refusal): void;
-    writePublish(packet: OutgoingPublish): Uint8Array | undefined;
+    writePublish(packet: OutgoingPublish): void;
   };
-  readonly terms: Pick<ConnectPacket, "version" | "isBridge" | "maxPacketSize" | "topicAliasMaximum">;
+  readonly terms: Pick<
+    ConnectPacket,
+    "version" | "isBridge" | "maxPacketSize" | "topicAliasMaximum" | "takesReasonStrings"
+  >;
   readonly requests: BrokerRequests;
   readonly port: {
     readonly options: MqttOptions;
     readonly names: Names;
+    readonly kept: KeptDeliveries;
     /** The messages that a connected client was not sent: it was too slow for QoS 0, or they were too large for it. */
     dropped: number;
   };
+}
+
+/** Encodes an ack with `text` as its reason string, if the client takes one and the packet then fits. */
+export function explained(
+  terms: Established["terms"],
+  text: string | undefined,
+  encode: (text?: string) => Uint8Array,
+): Uint8Array {
+  const packet = encode(terms.takesReasonStrings ? text : undefined);
+  return packet.length <= terms.maxPacketSize ? packet : encode();
 }

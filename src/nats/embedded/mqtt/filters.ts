@@ -11,7 +11,7 @@ import {
   type UnsubscribePacket,
 } from "../../../protocol/mqtt/mod.ts";
 import { NatsSubscription, sidKey } from "../subjects/mod.ts";
-import type { Established } from "./established.ts";
+import { type Established, explained } from "./established.ts";
 import { deniedIn, filterRefusal } from "./rights.ts";
 
 export class Filters {
@@ -37,7 +37,7 @@ export class Filters {
   }
 
   subscribe({ id, subscriptions: wanted }: SubscribePacket): void {
-    const { client, requests, terms: { version, isBridge }, port: { options } } = this.#shared;
+    const { client, requests, terms, terms: { version, isBridge }, port: { options } } = this.#shared;
     const subscriptions: SubscriptionRequest[] = [];
     const refusals = wanted.map((each) => {
       const refusal = filterRefusal(client, each.filter);
@@ -53,7 +53,8 @@ export class Filters {
       if (text !== undefined) client.report({ reason: Reason.quotaExceeded, text });
       subscriptions.forEach(({ filter }, i) => isFailure(reasons[i] ?? Reason.unspecified) || this.#add(filter));
       let next = 0;
-      client.write(encodeSuback(version, id, refusals.map((own) => own ?? reasons[next++] ?? Reason.unspecified)));
+      const all = refusals.map((own) => own ?? reasons[next++] ?? Reason.unspecified);
+      client.write(explained(terms, text, (text) => encodeSuback(version, id, all, text)));
     });
   }
 

@@ -167,7 +167,7 @@ export class MqttClient extends MqttTransport implements RequestOwner {
 
   #claimSession(packet: ConnectPacket, login: string): void {
     const port = this.#port;
-    const { version, isBridge, maxPacketSize, topicAliasMaximum, cleanStart } = packet;
+    const { version, isBridge, maxPacketSize, topicAliasMaximum, takesReasonStrings, cleanStart } = packet;
     const will = this.#willOf(packet);
     if (will !== undefined && "reason" in will) return this.disconnect(will);
     this.#willSubject = will?.subject;
@@ -181,7 +181,8 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       pacedBytes: pacedBytesOf(this),
       takesRefusals: version === 5,
     });
-    const shared = { client: this, terms: { version, isBridge, maxPacketSize, topicAliasMaximum }, requests, port };
+    const terms = { version, isBridge, maxPacketSize, topicAliasMaximum, takesReasonStrings };
+    const shared = { client: this, terms, requests, port };
     const [publishes, deliveries, filters] = [new Publishes(shared), new Deliveries(shared), new Filters(shared)];
     this.#handlers = { requests, publishes, deliveries, filters };
     this.expectBroker();

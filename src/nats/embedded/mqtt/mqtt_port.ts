@@ -21,6 +21,7 @@ import { BrokerLinks } from "./broker_links.ts";
 import { ConnectQueue } from "./connect_queue.ts";
 import { Logins } from "./logins.ts";
 import { type ClientPort, MqttClient } from "./mqtt_client.ts";
+import { KeptDeliveries } from "./kept_deliveries.ts";
 import { Names } from "./names.ts";
 import { NodeChannel, TICK } from "./node_channel.ts";
 import { PublishService } from "./publish_service.ts";
@@ -53,6 +54,7 @@ export class MqttPort implements MqttHost, ClientPort {
   readonly names = new Names();
   readonly connects = new ConnectQueue();
   readonly uplink: Uplink;
+  readonly kept: KeptDeliveries;
   dropped = 0;
   logins: Logins;
   rightsVersion = 0;
@@ -67,6 +69,7 @@ export class MqttPort implements MqttHost, ClientPort {
   constructor(deps: MqttPortDependencies) {
     const { server, server: { clock, delivery, limits, serverId } } = deps;
     this.#deps = deps;
+    this.kept = new KeptDeliveries(server.memory);
     this.logins = this.#currentLogins();
     const { group, node = serverId } = this.options;
     this.#channel = server.options.cluster &&

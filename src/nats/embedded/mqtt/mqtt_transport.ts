@@ -137,11 +137,10 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
     this.server.turn.mark(this.outbox);
   }
 
-  /** Returns the payload's shared copy, if there is one. */
-  writePublish(packet: OutgoingPublish): Uint8Array | undefined {
+  writePublish(packet: OutgoingPublish): void {
     const { outbox } = this;
     const { size } = packet;
-    if (this.closed || this.closeIfSlow(size)) return undefined;
+    if (this.closed || this.closeIfSlow(size)) return;
     const { payload } = packet.delivery.message;
     const isShared = outbox.shares(payload.length);
     outbox.reserve(isShared ? size - payload.length : size);
@@ -150,7 +149,7 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
       : packet.write(outbox.buffer, outbox.length);
     this.received(payload.length);
     if (!outbox.dirty) this.server.turn.mark(outbox);
-    return isShared ? outbox.share(payload) : undefined;
+    if (isShared) outbox.share(payload);
   }
 
   /** The NATS parser gets no input. */

@@ -1,7 +1,7 @@
 /** The publishes of one connection: topic aliases, permissions, the receive maximum, and the acks. */
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { encodeAck, isFailure, PacketType, type PublishPacket, Reason } from "../../../protocol/mqtt/mod.ts";
-import { type Established, RECEIVE_MAXIMUM, TOPIC_ALIAS_MAXIMUM } from "./established.ts";
+import { type Established, explained, RECEIVE_MAXIMUM, TOPIC_ALIAS_MAXIMUM } from "./established.ts";
 import type { Name } from "./names.ts";
 import { admitMessage, type Refusal } from "./rights.ts";
 
@@ -47,7 +47,7 @@ export class Publishes {
       { kind: "publish", id, message, isDuplicate },
       ({ reasons: [reason = Reason.success], text = "" }) => {
         if (isFailure(reason) && !this.#canTell(reason)) client.disconnect({ reason, text });
-        else this.#acknowledge(qos, id, reason);
+        else this.#acknowledge(qos, id, reason, text);
       },
     );
   }
@@ -78,12 +78,14 @@ export class Publishes {
     if (qos > 0) requests.request({ kind: "barrier" }, () => this.#acknowledge(qos, id, reason));
   }
 
-  #acknowledge(qos: number, id: number, reason: number): void {
-    const { client, terms: { version } } = this.#shared;
+  #acknowledge(qos: number, id: number, reason: number, text = ""): void {
+    const { client, terms, terms: { version } } = this.#shared;
     if (qos === 1 || isFailure(reason)) this.#unacknowledged?.delete(id);
     if (qos === 2 && isFailure(reason)) (this.#refused ??= new Set()).add(id);
     else this.#refused?.delete(id);
-    client.write(encodeAck(version, qos === 1 ? PacketType.puback : PacketType.pubrec, id, reason));
+    const type = qos === 1 ? PacketType.puback : PacketType.pubrec;
+    if (reason !== Reason.quotaExceeded) client.write(encodeAck(version, type, id, reason));
+    else client.write(explained(terms, text, (text) => encodeAck(version, type, id, reason, text)));
   }
 
   #nameOf({ topic, topicAlias: alias }: PublishPacket): Name | Refusal {

@@ -10,4 +10,4 @@ export { PeerOutput } from "./peer_output.ts";
 export { Slabs } from "./slabs.ts";
 export { type Recipients, StoredReads } from "./stored_reads.ts";
 export { Turn } from "./turn.ts";
-export { SHARED_FROM } from "./shared_payloads.ts";
+export { SHARED_FROM, type SharedPayload, SharedPayloads } from "./shared_payloads.ts";

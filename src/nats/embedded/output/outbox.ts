@@ -126,9 +126,9 @@ export class Outbox {
     return size >= SHARED_FROM && this.#slabs.payloads.isEnabled;
   }
 
-  /** Adds bytes that other outboxes may have too. Returns the copy that is held. */
-  share(bytes: Uint8Array): Uint8Array {
-    if (this.#closed) return bytes;
+  /** Adds bytes that other outboxes may have too. */
+  share(bytes: Uint8Array): void {
+    if (this.#closed) return;
     const { buffer, length } = this;
     const slab = length <= HEAD_MAX ? buffer.slice(0, length) : buffer;
     if (length > 0) this.#full.push({ slab, length, slack: slab.length - length });
@@ -139,7 +139,6 @@ export class Outbox {
     this.length = 0;
     this.queued += length + bytes.length;
     this.#sharedBytes += bytes.length - REFERENCE_BYTES;
-    return payload.bytes;
   }
 
   /** Adds the constant `bytes` that follow a shared payload. Only then can {@link writeAhead} find the frame's end. */
