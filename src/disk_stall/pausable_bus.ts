@@ -66,7 +66,7 @@ export class PausableBus implements MessageBus {
       this.paced = (audience, read) =>
         paced(audience, (maxBytes) => stall.isOn ? resumed().then(() => read(maxBytes)) : read(maxBytes));
     }
-    if (inner.holdBack !== undefined) this.holdBack = (ready) => inner.holdBack!(ready);
+    if (inner.holdBack !== undefined) this.holdBack = inner.holdBack.bind(inner);
     if (inner.claim !== undefined) this.claim = () => inner.claim!();
     if (inner.onTopology !== undefined) {
       this.onTopology = (listener) => inner.onTopology!(() => stall.enter(listener));

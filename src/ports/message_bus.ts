@@ -176,9 +176,9 @@ export interface MessageBus {
 
   /**
    * Stops reading from the publisher of the current message until `ready`, for two seconds at most. Absent if that
-   * would block other publishers too.
+   * would block other publishers too. With `isImmediate`, its messages that are read already wait as well.
    */
-  holdBack?(ready: Promise<void>): void;
+  holdBack?(ready: Promise<void>, isImmediate?: boolean): void;
 
   /**
    * Keeps the current message from the other servers of the cluster, and returns a function that sends it to them after

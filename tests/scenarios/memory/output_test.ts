@@ -49,18 +49,22 @@ siteTest("a burst for many absent sessions is committed in batches of bounded le
   assert.equal((await (await site.connect("d99", PERSISTENT)).drain()).length, 60);
 });
 
-siteTest("a small server refuses the requests that it has no memory for", SMALL, async (site) => {
+siteTest("a small server slows a client's requests down, and refuses none", SMALL, async (site) => {
   const nats = await client(site.leader!);
   await create(nats, "K", BUCKET);
   await nats.subscribe("got");
+  const received = async () => (await site.leader!.page("/connz", "sort=cid")).connections.at(-1).in_msgs;
   const resume = site.stallDisks();
   await nats.publish("K.a", "1");
-  for (let i = 0; i < 2_500; i++) await nats.publish("$JS.API.STREAM.MSG.GET.K", `{"seq":1}`, { reply: "got" });
+  const gets = `PUB $JS.API.STREAM.MSG.GET.K got 9\r\n{"seq":1}\r\n`.repeat(2_500);
+  const written = nats.connection.write(new TextEncoder().encode(gets));
   await site.sleep(100);
+  assert.equal(Math.round(await received() / 20), 29);
   resume();
-  let served = 0;
-  for (let i = 0; i < 2_500; i++) if (!(await nats.next("got")).payload.includes(":10023")) served++;
-  assert.equal(Math.round(served / 100), 23);
+  const resumed = site.clock.now();
+  for (let i = 0; i < 2_500; i++) assert.equal(JSON.parse((await nats.next("got")).payload).message.seq, 1);
+  assert.ok(site.clock.now() - resumed < 1_000);
+  await written;
 });
 
 siteTest("long lists of subjects are built one after the other", SMALL, async (site) => {

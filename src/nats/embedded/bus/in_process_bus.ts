@@ -257,9 +257,12 @@ export class InProcessBus implements MessageBus, Target {
   }
 
   /** Only a client is held back. A connection to another server carries the messages of many. */
-  holdBack(ready: Promise<void>): void {
+  holdBack(ready: Promise<void>, isImmediate = false): void {
     const publisher = this.#root.#publisher;
-    if (publisher !== undefined && "heldBack" in publisher) publisher.heldBack = ready;
+    if (publisher === undefined || !("heldBack" in publisher)) return;
+    const { source } = this.#host.turn;
+    if (isImmediate && Object.is(source, publisher)) source?.holdNextFrame(ready);
+    else publisher.heldBack = ready;
   }
 
   claim(): (() => void) | undefined {

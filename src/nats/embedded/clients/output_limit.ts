@@ -5,7 +5,7 @@
  * 2. Stored messages are not read, and publishers are held back, until the clients that keep reading have caught up.
  * 3. Stored messages are not read until the output of all clients has shrunk. Those that have long stopped reading are closed.
  * 4. Published messages cannot wait that long, so at the limit all clients that have stopped reading are closed.
- * 5. Output that cannot be held back, such as a route's, closes reading clients too, but not below `max_pending`.
+ * 5. Output that cannot be held back for long, such as a route's, closes reading clients too, but not below `max_pending`.
  *
  * Invariant: fewer than eight clients, or any number that have stopped reading, delay no publisher.
  */
@@ -22,6 +22,8 @@ const LONG_STALLED: Millis = 5_000;
 /** The share of the budget's pool that `max_pending` can claim. The rest is for input, read caches and garbage. */
 const POOL_SHARE = 1 / 2;
 const POLL_INTERVAL: Millis = 10;
+/** A connection to another server carries the messages of many, and Raft's, so it waits only this long after each review. */
+const PEER_TIMEOUT: Millis = 100;
 
 type Host = Pick<
   ClientHost,
@@ -80,11 +82,13 @@ export class OutputLimit {
 
   /** Called before output is added. It may close any client. */
   check(): void {
-    if (this.#isReviewDue) this.#review();
+    const isReviewDue = this.#isReviewDue;
+    if (isReviewDue) this.#review();
     else if (!this.#isFull) return;
     const publisher = this.#server.turn.source;
-    // A connection to another server carries the messages of many.
-    if (this.#pause !== undefined && this.#isClient(publisher)) publisher.holdNextFrame(this.#pause);
+    if (this.#pause === undefined) return;
+    if (this.#isClient(publisher)) publisher.holdNextFrame(this.#pause);
+    else if (isReviewDue) publisher?.holdNextFrame(this.#pause, PEER_TIMEOUT);
   }
 
   /** Returns a promise while no stored message should be read. It may close any client. */

@@ -14,6 +14,7 @@ class Reader {
   closed = false;
   heldBack: Promise<void> | undefined;
   readonly outbox: Outbox;
+  readonly timeouts: (number | undefined)[] = [];
   readonly got: Buffer[] = [];
   #finish: (() => void) | undefined;
 
@@ -24,7 +25,8 @@ class Reader {
     server.sessions.set(id, this);
   }
 
-  holdNextFrame(ready: Promise<void>) {
+  holdNextFrame(ready: Promise<void>, timeout?: number) {
+    this.timeouts.push(timeout);
     this.heldBack = ready;
   }
 
@@ -107,6 +109,16 @@ Deno.test("reads and publishers wait while many clients lag, until those have ca
   for (const reader of readers) await reader.read();
   await server.clock.advance(20);
   assert.deepEqual([isResumed, server.output.wait(0), server.sessions.size], [true, undefined, 40]);
+});
+
+Deno.test("another server waits briefly for lagging clients, and not for each message", async () => {
+  const server = new Server();
+  const [route, ...readers] = await server.readers(21);
+  server.sessions.delete(route!.id);
+  server.turn.source = route;
+  for (let i = 0; i < 350; i++) for (const reader of readers) reader.send("", new Uint8Array(1_000));
+  assert.deepEqual([...new Set(route?.timeouts)], [100]);
+  assert.ok(route!.timeouts.length <= 8, `${route?.timeouts.length} times`);
 });
 
 Deno.test("one lagging client delays no publisher, and clients that have stopped reading are closed first", async () => {

@@ -60,10 +60,10 @@ export async function uncrowded(consumer: Consumer, clock: Clock, maxPending: nu
   while (consumer.isCrowded && isFarBehind(consumer, maxPending)) await caughtUp(consumer, clock, maxPending);
 }
 
-/** Resolves with `ready`, or after the longest time that a publisher waits. */
-export function readyInTime(ready: Promise<void>, clock: Clock): Promise<void> {
+/** Resolves with `ready`, or after `timeout`. The default is the longest time that a publisher waits. */
+export function readyInTime(ready: Promise<void>, clock: Clock, timeout: Millis = STUCK_TIMEOUT): Promise<void> {
   return new Promise((resolve) => {
-    const cancel = clock.wakeAt(clock.now() + STUCK_TIMEOUT, resolve);
+    const cancel = clock.wakeAt(clock.now() + timeout, resolve);
     void ready.then(() => {
       cancel();
       resolve();

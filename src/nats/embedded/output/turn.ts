@@ -3,10 +3,17 @@
  * batch ends after each read. With several it ends with the event loop's turn, so that their work shares writes.
  */
 import type { Clock } from "../../../ports/clock.ts";
+import type { Millis } from "../../../protocol/units.ts";
 import type { Outbox } from "./outbox.ts";
 
 /** After this many consecutive reads from one connection, it counts as the only busy one. */
 const CHUNKS_WHEN_ALONE = 2;
+
+/** A connection whose input is being processed. */
+export interface Source {
+  /** Defers its next frame until `ready`, or until the timeout. */
+  holdNextFrame(ready: Promise<void>, timeout?: Millis): void;
+}
 
 export class Turn {
   readonly #clock: Clock;
@@ -17,7 +24,7 @@ export class Turn {
   /** Whether there is work for the end of the batch. */
   #work = false;
   #lastSource: object | undefined;
-  #source: object | undefined;
+  #source: Source | undefined;
   #inARow = 0;
   readonly #end = () => {
     this.#scheduled = false;
@@ -28,8 +35,7 @@ export class Turn {
     this.#clock = clock;
   }
 
-  /** The connection whose input is being processed. */
-  get source(): object | undefined {
+  get source(): Source | undefined {
     return this.#source;
   }
 
@@ -43,7 +49,7 @@ export class Turn {
   }
 
   /** A connection begins to process what it has read. */
-  begin(source: object): void {
+  begin(source: Source): void {
     this.#reading = true;
     if (source === this.#lastSource) this.#inARow++;
     else this.#inARow = 0;

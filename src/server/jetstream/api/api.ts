@@ -43,6 +43,7 @@ import { type Publisher, replyTo } from "../../publish/mod.ts";
 import { Advisories } from "../advisories.ts";
 import { apiPrefixes, Routes } from "./api_subjects.ts";
 import { type HeldPull, RequestReplay } from "./request_replay.ts";
+import { RequestsInFlight } from "./requests_in_flight.ts";
 import { identityHeaders, identityIn } from "../mirror/stream_identity.ts";
 import { sendStatus } from "../statuses.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
@@ -52,8 +53,6 @@ import { NoMemory } from "../../memory/mod.ts";
 import { insufficientMemory } from "../limits/publish_memory.ts";
 import { required } from "../../../protocol/assert.ts";
 
-/** Further requests are refused while this many are in flight, or as many as the memory has room for. */
-const IN_FLIGHT_MAX = 10_000, REQUEST_BYTES = 900;
 /** The requests with a JSON reply that start in one turn. */
 const REQUESTS_PER_TURN = 32;
 /** The same for direct gets, which are cheaper. */
@@ -188,7 +187,7 @@ export class Api {
   readonly #gets: TurnQueue;
   #subscriptions: readonly BusSubscription[] = [];
   #isLeading = false;
-  #inFlight = 0;
+  readonly #inFlight: RequestsInFlight;
   /** Completed requests since the start, and how many of them were refused. */
   total = 0;
   errors = 0;
@@ -197,6 +196,7 @@ export class Api {
 
   constructor(deps: ApiDependencies, operations: ApiOperations) {
     this.#deps = deps;
+    this.#inFlight = new RequestsInFlight(deps.memory?.budget);
     this.#operations = operations;
     this.#routes = new Routes(operations);
     this.#held = new RequestReplay(
@@ -288,6 +288,8 @@ export class Api {
       // Followers reject it as well, so none of them has buffered it.
       this.#sendRejection(route?.operation.replyType ?? "error", request, rejection);
     } else if (!this.#serveHere(route!.operation, request)) this.#dispatch(route!.operation, request);
+    const drained = this.#inFlight.backpressure();
+    if (drained !== undefined) this.#deps.bus.holdBack?.(drained, true);
   }
 
   #dispatch(operation: ApiOperation, request: ApiRequest): void {
@@ -328,15 +330,15 @@ export class Api {
 
   /** `deposed` is called if the request is left to the next leader. */
   async #handle(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Promise<void> {
-    const { publisher, journal, flushAcks, clustered, memory } = this.#deps;
+    const { publisher, journal, flushAcks, clustered } = this.#deps;
     if (this.#held.takeReplied(operation, request)) return;
-    if (this.#inFlight >= Math.min(IN_FLIGHT_MAX, (memory?.budget.workBytes ?? Infinity) / REQUEST_BYTES)) {
+    if (this.#inFlight.isFull) {
       this.total++;
       this.#deps.overloaded?.();
       const rejection = { error: ApiErrors.insufficientResources, status: "429 Too Many Requests" };
       return this.#reject(operation, request, rejection);
     }
-    this.#inFlight++;
+    this.#inFlight.begin();
     try {
       // A client that publishes and then sends a request finds its message stored. Pulls and direct gets do not wait
       // for publishes in flight, which would add a commit to their latency under load.
@@ -356,7 +358,7 @@ export class Api {
         (error.code === "unknown" || (clustered && mayYetCommit(error) && operation.isRepeatable === true));
       if (!isOpen) this.#reject(operation, request, this.#rejectionOf(error, request));
     } finally {
-      this.#inFlight--;
+      this.#inFlight.end();
       this.total++;
     }
   }
@@ -370,10 +372,10 @@ export class Api {
   /** Spreads a burst of requests over several turns. A pull only registers, and a single request needs no limit. */
   #startInTurn(operation: ApiOperation, request: ApiRequest, deposed?: () => void): Awaitable<void> {
     const { isPaced = false, lasting, replyType } = operation;
-    if (lasting !== undefined || (this.#inFlight === 1 && !isPaced)) return this.#serve(operation, request);
+    if (lasting !== undefined || (this.#inFlight.count === 1 && !isPaced)) return this.#serve(operation, request);
     const serve = () => this.#isLeading ? this.#serve(operation, request) : deposed?.();
     const start = isPaced ? () => readPaced(this.#deps.bus, singleReply(request.reply), serve) : serve;
-    return this.#inFlight === 1 ? start() : (replyType === "" ? this.#gets : this.#requests).run(start);
+    return this.#inFlight.count === 1 ? start() : (replyType === "" ? this.#gets : this.#requests).run(start);
   }
 
   #serve(operation: ApiOperation, request: ApiRequest): Awaitable<void> {
