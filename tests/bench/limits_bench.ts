@@ -3,14 +3,15 @@
  * servers are killed and started again, a node catches up from a snapshot, and a removal must make room. A run fails if the
  * kernel kills a process. Needs Linux and root. `STREAMING_SERVER` names another program, such as a binary.
  *
- *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [together] [lowered] [estimates]
+ *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [<burst> ...] [together] [lowered] [estimates]
  *
- * Without a word of a kind, all of that kind run. `estimates` compares the budget's figures with the growth of the process,
- * which takes two idle periods per item.
+ * Without a word of a kind, all of that kind run. In a burst, many clients act at once, and all must be served. `estimates`
+ * compares the budget's figures with the growth of the process, which takes two idle periods per item.
  */
 import { MB, sleep } from "./growth/usage.ts";
+import { BURSTS } from "./limits/bursts.ts";
 import { type Item, ITEMS, keyOf } from "./limits/items.ts";
-import { type Deployment, Site } from "./limits/site.ts";
+import { type Deployment, PATIENCE, Site } from "./limits/site.ts";
 
 const SIZES = { "64": [1, 64], "128": [1, 128], "cluster": [3, 128] } as const;
 /** Together they are more than a snapshot leaves in the log. */
@@ -107,6 +108,14 @@ async function afterLowering(site: Site): Promise<string> {
   return `${[...counts.values()]} keys were purged (peak ${site.peak | 0} MB)`;
 }
 
+async function served(site: Site, burst: (site: Site) => Promise<unknown>): Promise<string> {
+  await site.start();
+  site.stage = "serving a burst";
+  const begun = Date.now();
+  await Promise.race([burst(site), sleep(PATIENCE).then(() => Promise.reject(new Error("timed out")))]);
+  return `served in ${Math.ceil((Date.now() - begun) / 1_000)} s (peak ${site.peak | 0} MB)`;
+}
+
 async function estimateOf(site: Site, [item]: readonly Item[]): Promise<string> {
   const counts = await prepared(site, [item!]);
   const budget = await site.metric("nss_memory_budget_bytes");
@@ -138,12 +147,12 @@ for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
   for (const transport of chosen(["plain", "tls"])) {
     const [nodes, megabytes] = SIZES[size];
     const deployment: Deployment = { nodes, megabytes, isSecure: transport === "tls" };
-    for (const name of chosen([...ITEMS.map(({ name }) => name), ...isEstimating ? [] : ["together", "lowered"]])) {
+    const others = isEstimating ? [] : ["together", "lowered", ...Object.keys(BURSTS)];
+    for (const name of chosen([...ITEMS.map(({ name }) => name), ...others])) {
       const site = new Site(deployment);
-      const run = (isEstimating ? estimateOf : name === "lowered" ? afterLowering : capacityOf)(
-        site,
-        ITEMS.filter((item) => [item.name, "together"].includes(name)),
-      );
+      const measure = isEstimating ? estimateOf : name === "lowered" ? afterLowering : capacityOf;
+      const [items, burst] = [ITEMS.filter((item) => [item.name, "together"].includes(name)), BURSTS[name]];
+      const run = burst === undefined ? measure(site, items) : served(site, burst);
       run.catch(() => {});
       const result = await Promise.race([run, site.failed]).catch(async (error) => {
         hasFailed = true;

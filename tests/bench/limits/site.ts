@@ -13,7 +13,7 @@ export interface Deployment {
   readonly isSecure: boolean;
 }
 
-const PATIENCE = 180_000;
+export const PATIENCE = 180_000;
 const [CLIENT, MQTT, MONITOR, ROUTE, PORTS] = [0, 1, 2, 3, 4];
 
 export class Site {
@@ -50,7 +50,7 @@ export class Site {
 
   /** Starts the nodes that are down, and waits until JetStream replies. */
   async start(): Promise<void> {
-    const { nodes, megabytes, isSecure } = this.deployment;
+    const { nodes, megabytes } = this.deployment;
     for (let node = 0; node < nodes; node++) {
       if (this.#servers[node] !== undefined) continue;
       Deno.writeTextFileSync(`${this.#scenario.folder}/${node}.conf`, this.#configOf(node));
@@ -61,13 +61,16 @@ export class Site {
         if (this.#servers[node] === server) this.#fail(new Error(`node ${node} has ended: ${server.tail(2)}`));
       });
     }
-    const options = { servers: `localhost:${this.#port(0, CLIENT)}`, reconnect: false, noAsyncTraces: true };
     await this.until(async () => {
-      if (this.nats?.isClosed() !== false) {
-        this.nats = await connect({ ...options, tls: isSecure ? { ca: authority } : null });
-      }
+      if (this.nats?.isClosed() !== false) this.nats = await this.client(0);
       return "streams" in (await this.nats.request("$JS.API.INFO", "", { timeout: 5_000 })).json<object>();
     });
+  }
+
+  /** The connection ends with its server. */
+  client(node: number): Promise<NatsConnection> {
+    const tls = this.deployment.isSecure ? { ca: authority } : null;
+    return connect({ servers: `localhost:${this.#port(node, CLIENT)}`, reconnect: false, noAsyncTraces: true, tls });
   }
 
   async kill(node?: number): Promise<void> {
@@ -102,9 +105,9 @@ export class Site {
     return [...text.matchAll(new RegExp(`^${name}\\S* (\\S+)$`, "gm"))].reduce((sum, [, value]) => sum + +value!, 0);
   }
 
-  /** Returns a connection to the first node, after TLS and a NATS server's INFO. `undefined`: it was closed. */
-  async dial(protocol: "nats" | "mqtt"): Promise<Deno.Conn | undefined> {
-    const port = this.#port(0, protocol === "nats" ? CLIENT : MQTT);
+  /** Returns a connection, after TLS and a NATS server's INFO. `undefined`: it was closed. */
+  async dial(protocol: "nats" | "mqtt", node = 0): Promise<Deno.Conn | undefined> {
+    const port = this.#port(node, protocol === "nats" ? CLIENT : MQTT);
     let socket: Deno.Conn = await Deno.connect({ hostname: "127.0.0.1", port });
     try {
       if (protocol === "nats") await socket.read(new Uint8Array(4_096));
