@@ -1,19 +1,31 @@
 /** Adapts a connection to a stream of Node, for the WebSocket library. */
 import { Duplex } from "node:stream";
 import type { Connection } from "../../ports/network.ts";
+import { memoryLimit } from "../memory/memory_limit.ts";
 import { SocketConnection } from "./socket_listener.ts";
 
-const READ_SIZE = 32 * 1024;
+export const READ_MIN = 2 * 1024;
+const READ_MAX = 32 * 1024;
+/** One read of every stream takes this share of the memory limit. A stream whose reader waits holds up to two. */
+const READS_SHARE = 1 / 128;
+
+let openStreams = 0;
+
+/** `limit` is the memory limit in bytes, or 0 if it is unknown. */
+export function readSize(limit: number, streams: number): number {
+  return Math.max(READ_MIN, Math.min(READ_MAX, Math.floor(READS_SHARE * (limit || Infinity) / streams)));
+}
 
 /** `onEnd` is called when the peer stops sending. */
 export function byteStream(connection: Connection, onEnd: () => void): Duplex {
   if (connection instanceof SocketConnection && connection.untouched) return connection.socket.once("close", onEnd);
+  openStreams++;
   const stream = new Duplex({
-    readableHighWaterMark: 4 * READ_SIZE,
-    writableHighWaterMark: 4 * READ_SIZE,
+    readableHighWaterMark: 1,
+    writableHighWaterMark: 4 * READ_MAX,
     read() {
       // The stream keeps its chunks, so each read needs a new buffer.
-      const bytes = new Uint8Array(READ_SIZE);
+      const bytes = new Uint8Array(readSize(memoryLimit(), openStreams));
       connection.read(bytes).then(
         (count) => {
           stream.push(count === 0 ? null : bytes.subarray(0, count));
@@ -27,6 +39,7 @@ export function byteStream(connection: Connection, onEnd: () => void): Duplex {
       connection.write(chunk).then(() => done(), () => done());
     },
     destroy(error, done) {
+      openStreams--;
       void connection.close();
       done(error);
     },

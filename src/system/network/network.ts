@@ -21,6 +21,8 @@ import { isCurrentRuntime, needsCurrentRuntime } from "../runtime_version.ts";
 import { addressOf, TcpConnection } from "./tcp_connection.ts";
 import { dialTcp } from "./tcp_dial.ts";
 import { DescriptorReserve } from "./descriptor_reserve.ts";
+import { memoryLimit } from "../memory/memory_limit.ts";
+import { isSmall } from "../memory/memory_pressure.ts";
 import { openFiles } from "../process.ts";
 import type { DownloadTls } from "./download.ts";
 
@@ -100,7 +102,10 @@ function addresses(): readonly string[] {
 
 async function listen(options: ListenOptions): Promise<Listener> {
   if (options.verifiesClients && !isCurrentRuntime) throw needsCurrentRuntime("TLS with client certificates");
-  if (!options.forWebSocket || !isCurrentRuntime) return await listenEverywhere(options, listenPlain);
+  // A socket of `node:net` reads 64 KB at a time, which a small host cannot hold for each client.
+  if (!options.forWebSocket || !isCurrentRuntime || isSmall(memoryLimit())) {
+    return await listenEverywhere(options, listenPlain);
+  }
   const { listenWithSockets } = await import("./socket_listener.ts");
   return await listenEverywhere(options, listenWithSockets);
 }

@@ -2,9 +2,12 @@
  * Pauses the input of a WebSocket connection until there is memory for its compressed message. The package
  * buffers such a message whole, so the reader cannot do that.
  *
- * Invariant: a connection has at most one reserved message, which is either incomplete or not read yet.
+ * Invariants:
+ * - A connection has at most one reserved message, which is either incomplete or not read yet.
+ * - After the login, no further chunk is decoded and no message inflated until the reader has taken all earlier ones.
  */
 import type { ReserveInput } from "../../ports/network.ts";
+import { READ_MIN } from "./byte_stream.ts";
 import type { FrameReceiver, WebSocketEnd } from "./web_socket_library.ts";
 import { passOnParts, UNCOUNTED_MESSAGE } from "./web_socket_parts.ts";
 
@@ -37,8 +40,8 @@ export class Intake {
     receiver._write = (chunk, encoding, done) =>
       write(chunk, encoding, (error) => {
         if (error) return done(error);
-        const hasPassedOn = this.#reserve !== undefined && passOnParts(receiver);
-        this.#admit(this.#incomplete, done, hasPassedOn);
+        if (this.#reserve !== undefined) passOnParts(receiver);
+        this.#admit(this.#incomplete, done);
       });
   }
 
@@ -48,6 +51,7 @@ export class Intake {
 
   limit(reserve: ReserveInput): void {
     this.#reserve = reserve;
+    this.#receiver._writableState.highWaterMark = READ_MIN;
     passOnParts(this.#receiver);
     if (this.#incomplete > UNCOUNTED_MESSAGE) {
       this.#first = this.#reserveFor(this.#incomplete)?.then(() => this.#first = undefined);
@@ -68,18 +72,24 @@ export class Intake {
     resume();
   }
 
+  /** The reader has gone. One more chunk is decoded, which has the close frame of a peer that was idle. */
+  close(): void {
+    const resume = this.#reserved === 0 && this.#incomplete === 0 ? this.#resume : undefined;
+    this.#resume = undefined;
+    resume?.();
+  }
+
   /** The announced and the inflated size of the compressed message that is being received. */
   get #incomplete(): number {
     const { _totalPayloadLength: announced, _messageLength: inflated, _compressed: isCompressed } = this.#receiver;
     return isCompressed ? announced + inflated : 0;
   }
 
-  /** `hasPassedOn`: the reader may be waiting for memory, so no further parts may pile up. */
-  #admit(bytes: number, proceed: () => void, hasPassedOn = false): void {
+  #admit(bytes: number, proceed: () => void): void {
     const isCounted = bytes > UNCOUNTED_MESSAGE;
-    if (this.#reserve === undefined || (!isCounted && this.#reserved === 0 && !hasPassedOn)) return proceed();
+    if (this.#reserve === undefined) return proceed();
     if (isCounted && bytes <= this.#reserved && !this.#hasEnded && this.#first === undefined) return proceed();
-    this.#resume = () => {
+    this.#resume = !isCounted && this.#reserved === 0 ? proceed : () => {
       // The next message waits behind those of other connections.
       if (this.#hasEnded) this.#reserveFor(0);
       const granted = this.#reserveFor(isCounted ? bytes : 0) ?? this.#first;

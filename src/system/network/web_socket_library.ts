@@ -24,6 +24,8 @@ export interface WebSocketEnd {
 
 /** Its fields are not public in the package. Tests depend on them. */
 export interface FrameReceiver extends Writable {
+  /** The package pauses its input once this many bytes wait. */
+  readonly _writableState: { highWaterMark: number };
   _buffers: Uint8Array[];
   _bufferedBytes: number;
   readonly _maxPayload: number;

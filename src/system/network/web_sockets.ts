@@ -222,6 +222,7 @@ class WebSocketConnection extends StreamConnection {
       const timer = setTimeout(end, mayReply ? CLOSE_TIMEOUT : 0);
       this.#socket.once("close", end);
       this.#socket.close(NORMAL_CLOSURE);
+      this.#intake.close();
       if (this.#onInput === undefined) return;
       // Nobody limits the watched input any longer, so a peer that has sent much gets no time to reply.
       this.#onInput = (bytes) => bytes > MAX_REQUEST && end();

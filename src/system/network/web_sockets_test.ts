@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type Connection, type Listener, NetworkFailed, type WebSocketOptions } from "../../ports/network.ts";
 import { authority, serverIdentity } from "../../../tests/support/certificates.ts";
+import { readSize } from "./byte_stream.ts";
 import { systemNetwork } from "./network.ts";
 
 const network = systemNetwork();
@@ -192,3 +193,36 @@ for (const isCompressed of [false, true]) {
       await client.close();
     }));
 }
+
+Deno.test("WebSocket: input stays in the socket while the reader does not ask for it", async () => {
+  // A masked binary frame with 122 bytes of payload.
+  const frame = Uint8Array.of(0x82, 0x80 | 122, ...new Uint8Array(126));
+  let reads = 0, isOpen = false;
+  const login = Promise.withResolvers<void>();
+  const read = async (into: Uint8Array) => {
+    if (!isOpen) {
+      isOpen = true;
+      into.set(request({}));
+      return request({}).length;
+    }
+    await login.promise;
+    reads++;
+    for (let at = 0; at < 2_048; at += frame.length) into.set(frame, at);
+    return 2_048;
+  };
+  const plain = { read, write: async () => {}, close() {} } as unknown as Connection;
+  const connection = await (await network.webSockets!())(plain, usual);
+  connection.limitInput?.(() => undefined);
+  login.resolve();
+  for (const chunks of [3, 6]) {
+    await readAll(connection, 3 * 16 * 122);
+    for (let before; before !== reads; await new Promise(setImmediate)) before = reads;
+    assert.ok(reads <= chunks + 2, `${reads} reads`);
+  }
+  await connection.close();
+});
+
+Deno.test("WebSocket: reads shrink with the number of connections on a small host", () => {
+  assert.deepEqual([1, 64, 1_000].map((streams) => readSize(2 ** 26, streams)), [32_768, 8_192, 2_048]);
+  assert.equal(readSize(0, 1_000), 32_768);
+});
