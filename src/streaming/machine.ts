@@ -301,7 +301,12 @@ export class Machine {
     if (this.leading) acknowledge(this.#changing.subscription(subscription), subscription, sequence);
   }
 
-  /** Lets each subscription have `more` messages pending than it has now; `Infinity` ends the limit. */
+  /** Once this many more messages have become pending, delivery rounds are short. */
+  allowDeliveries(count: number): void {
+    this.#changing.unreplicated.deliveryAllowance = count;
+  }
+
+  /** Lets the subscriptions together have `more` messages pending than they have now; `Infinity` ends the limit. */
   limitPending(more: number): void {
     limitPending(this.#changing.unreplicated, more);
   }

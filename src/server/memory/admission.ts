@@ -27,6 +27,8 @@ import { memberBudgets, type Members } from "./member_budgets.ts";
 
 /** The state is counted again when this share of the budget has been admitted. */
 const DEBIT_SHARE = 1 / 32;
+/** The share of the budget that may become pending between two counts. */
+const PENDING_SHARE = 4 * DEBIT_SHARE;
 /** The age up to which a count serves for a refusal, for a client, and for monitoring. */
 const REFUSAL_AGE: Millis = 50, CLIENT_AGE: Millis = 1_000, IDLE_AGE: Millis = 5_000;
 /** The same for monitoring while no channel changes. */
@@ -41,7 +43,7 @@ export class NoMemory extends NotCommitted {
 
 export interface AdmissionDependencies {
   readonly budget: MemoryBudget;
-  readonly machine: Pick<Machine, "state" | "changes" | "leading" | "limitPending" | "takeEffects">;
+  readonly machine: Pick<Machine, "state" | "changes" | "leading" | "limitPending" | "allowDeliveries" | "takeEffects">;
   readonly journal: Members;
   readonly outbound: { perform(effects: ReturnType<Machine["takeEffects"]>): void };
   readonly clock: Clock;
@@ -178,6 +180,7 @@ export class MemoryAdmission {
     this.#members = memberBudgets(journal, machine.state);
     this.#countedAt = now;
     this.#hasNewCount = true;
+    machine.allowDeliveries(PENDING_SHARE * budget.capacity / MEMORY_OF.pendingMessage);
     this.#countedChanges = machine.changes.position();
     this.#debit = 0;
     this.#credit = Math.min(this.#leastRoom("addition")[0] / 2, DEBIT_SHARE * budget.capacity);
@@ -208,7 +211,7 @@ export class MemoryAdmission {
     const { machine, outbound, budget } = this.#deps;
     this.#hasNewCount = false;
     const room = (this.#leastRoom("reader")[0] - budget.items.pending_messages) / 2;
-    const isNear = machine.leading && room < 4 * DEBIT_SHARE * budget.capacity;
+    const isNear = machine.leading && room < PENDING_SHARE * budget.capacity;
     if (!isNear && !this.#hasLimitedPending) return;
     this.#hasLimitedPending = isNear;
     machine.limitPending(isNear ? room / MEMORY_OF.pendingMessage : Infinity);

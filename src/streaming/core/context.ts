@@ -48,6 +48,8 @@ export class Context {
   leading = false;
   /** The leader-only state is being rebuilt. Invariant: `leading` is set, and the machine takes no input of a leader. */
   isPromoting = false;
+  /** Local: how many more messages the rounds may make pending at full speed, before the memory is counted again. */
+  deliveryAllowance = Infinity;
   /** Channels whose creation was allowed but is not applied yet, by lower-cased name. */
   readonly planned = new Map<string, string>();
   /** The results of the precondition checks of staged publishes. */

@@ -30,18 +30,22 @@ import { hasExhausted } from "../retention/mod.ts";
 
 /** One round requests dispatch passes for this many consumers. */
 const ARRIVALS_AT_ONCE = 500;
+/** A round gives a subscription this many messages even if the allowance is used up. */
+const BATCH_MIN = 4;
 
 /** Runs one delivery round on a channel: plain subscriptions and durables first, then groups. */
 export function deliver(context: Context, channel: Channel, now: Millis): void {
   channel.moreAsked = false;
   if (isIndexed(channel)) return dispatchArrivals(context, channel);
   if (!context.leading) return;
+  const share = Math.floor(context.deliveryAllowance / Math.max(1, channel.subscriptions.size));
+  const batch = Math.min(DELIVERY_BATCH, Math.max(BATCH_MIN, share));
   let more = false;
   for (const subscription of channel.subscriptions.values()) {
-    if (subscription.group === undefined && deliverTo(context, channel, subscription, now)) more = true;
+    if (subscription.group === undefined && deliverTo(context, subscription, batch, now)) more = true;
   }
   for (const group of channel.groups.values()) {
-    if (deliverToGroup(context, channel, group, now)) more = true;
+    if (deliverToGroup(context, channel, group, batch, now)) more = true;
   }
   if (more) context.askMore(channel);
 }
@@ -64,13 +68,13 @@ function isReady(subscription: Subscription): boolean {
  * Runs one round for a subscription, and returns whether it could take more immediately. Unsent messages come first in
  * the same effect, which stops at the first failure, so no newer message overtakes them.
  */
-function deliverTo(context: Context, channel: Channel, subscription: Subscription, now: Millis): boolean {
+function deliverTo(context: Context, subscription: Subscription, batch: number, now: Millis): boolean {
   if (!isReady(subscription)) return false;
   const retries = subscription.unsent.size > 0;
   if (retries && now < subscription.retryAt) return false;
-  const { pending } = subscription;
+  const { channel, pending } = subscription;
   const from = Math.max(subscription.lastSent + 1, channel.first);
-  const capacity = Math.min(freeSlots(subscription), DELIVERY_BATCH);
+  const capacity = Math.min(freeSlots(subscription), batch);
   const to = Math.min(channel.last, from + capacity - 1);
   if (to < from && !retries) return false;
   const count = Math.max(to - from + 1, 0);
@@ -109,6 +113,7 @@ function send(
   sequences: readonly Sequence[],
   deadline: Millis,
 ): void {
+  context.deliveryAllowance -= fresh.length;
   recordDeadline(subscription, deadline);
   if (fresh.length > 0) context.emit({ kind: "sent", subscription, sequences: fresh });
   emitFirst(context, subscription, sequences);
@@ -130,7 +135,7 @@ function emitFirst(context: Context, subscription: Subscription, sequences: read
 }
 
 /** One round for a group: each message goes to the member whose turn it is, and each member gets one effect. */
-function deliverToGroup(context: Context, channel: Channel, group: QueueGroup, now: Millis): boolean {
+function deliverToGroup(context: Context, channel: Channel, group: QueueGroup, batch: number, now: Millis): boolean {
   const { consumer } = group;
   if (consumer !== undefined && !isShared(consumer)) {
     if (group.lastSent < channel.last) askDispatchIfWanted(context, consumer);
@@ -138,7 +143,7 @@ function deliverToGroup(context: Context, channel: Channel, group: QueueGroup, n
   }
   if (group.onHold || (consumer !== undefined && consumer.dispatch.quota > 0)) return false;
   const from = Math.max(group.lastSent + 1, channel.first);
-  const to = Math.min(channel.last, from + DELIVERY_BATCH - 1);
+  const to = Math.min(channel.last, from + Math.min(DELIVERY_BATCH, batch * group.members.length) - 1);
   const shares = new Map<Subscription, Sequence[]>();
   let sequence = from;
   let floor = 0;
@@ -166,7 +171,7 @@ function deliverToGroup(context: Context, channel: Channel, group: QueueGroup, n
     send(context, member, sequences, sequences, now + ackWait(member));
   }
   if (consumer !== undefined && consumer.dispatch.quota > 0) context.askDispatch(consumer);
-  return sequence > to && to < channel.last;
+  return sequence > from && sequence > to && to < channel.last;
 }
 
 /** An overflow group is always asked: a new message can be the one that admits a waiting request. */
