@@ -35,6 +35,8 @@ export interface FileContext {
   readonly wal: WriteAheadLog | undefined;
   readonly cacheBudget: ReadCacheBudget;
   readonly blockPool: BlockPool;
+  /** The bytes of written messages that the tails of all channels may still keep for readers. */
+  readonly tailBudget: { free: number };
   readonly budget: DiskBudget;
   /** The message logs with appends that are not flushed. */
   readonly unflushed: Set<{ readonly unflushed: Offset; readonly makesFiles: boolean }>;

@@ -41,6 +41,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     writer,
     wal,
     cacheBudget: new ReadCacheBudget(all.readCacheBytes),
+    tailBudget: { free: 2 * all.readCacheBytes },
     blockPool: new BlockPool(Math.max(MIN_POOL_BYTES, all.readCacheBytes / 16)),
     budget,
     unflushed: new Set(),

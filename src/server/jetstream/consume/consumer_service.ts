@@ -164,8 +164,9 @@ export class ConsumerService {
 
   /** `mayHaveMore`: more messages may be waiting than the pass was given. */
   #endPass(end: PassEnd, bytes: number, mayHaveMore: boolean): void {
-    const { machine, outbound, bus, clock, log, schedule, maxBytes } = this.#deps;
+    const { machine, outbound, bus, clock, log, schedule, maxBytes, message } = this.#deps;
     this.#isBusy = false;
+    message.release();
     if (this.#isClosed) return outbound.perform(machine.takeEffects());
     const now = clock.now();
     if (end.kind === "failed") {

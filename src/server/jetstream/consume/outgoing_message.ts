@@ -10,6 +10,7 @@ import { ackPrefix, AckSubjectWriter } from "./ack_subject.ts";
 import { pendingAfter } from "../read/contents.ts";
 import { ANY_SUBJECT, hidesSubjects, type Provenance, replyFrom } from "../../../protocol/provenance.ts";
 
+const KEPT_BYTES = 16 * 1024;
 const NONE: Uint8Array = new Uint8Array(0);
 const NO_HEADERS = new TextEncoder().encode("NATS/1.0\r\n");
 /** The length of the empty line that ends headers. */
@@ -53,6 +54,13 @@ export class OutgoingMessage {
 
   constructor(bus: MessageBus) {
     this.#bus = bus;
+  }
+
+  /** Ends a pass. Every account has one of these, so none may keep a block of the store or a large copy. */
+  release(): void {
+    this.#subject = this.#payload = NONE;
+    this.#varint.reset(NONE, 0, 0);
+    if (this.#scratch.length > KEPT_BYTES) this.#scratch = new Uint8Array(0);
   }
 
   /** Makes `stored[start, end)`, which had `prior` deliveries, the consumer's next delivery. */

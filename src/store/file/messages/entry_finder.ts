@@ -3,13 +3,13 @@ import type { MessageLog } from "../../../ports/store.ts";
 import type { Nanos, Offset, Sequence } from "../../../protocol/units.ts";
 import { entryTime } from "../../memory/mod.ts";
 import { entryOffset, entrySequence } from "../format/mod.ts";
-import type { ReadCache } from "./read_cache.ts";
+import { NO_WORDS, type ReadCache } from "./read_cache.ts";
 import type { Slice } from "./slice.ts";
 import type { Tail } from "./tail.ts";
 
 export class EntryFinder {
   /** What {@link find} found: the entry is at word `at` of `words`. */
-  words: Uint32Array = new Uint32Array(0);
+  words: Uint32Array = NO_WORDS;
   at = 0;
   readonly #tail: Tail;
   readonly #cache: ReadCache;
@@ -33,6 +33,11 @@ export class EntryFinder {
     this.words = block.entries;
     this.at = block.entryAt(wanted);
     return true;
+  }
+
+  /** Lets go of the found entry, whose block may have left the tail or the cache. */
+  release(): void {
+    this.words = NO_WORDS;
   }
 
   get sequence(): Sequence {

@@ -70,7 +70,7 @@ export class FileMessageLog implements MessageLog {
     limits: ChannelLimits,
     readonly context: FileContext,
   ) {
-    this.#tail = new Tail(context.checksum, context.blockPool);
+    this.#tail = new Tail(context.checksum, context.blockPool, context.tailBudget);
     const { readBufferSize, crc } = context.options;
     this.#cache = new ReadCache(context.cacheBudget, readBufferSize, crc ? context.checksum : undefined);
     this.#entries = new EntryFinder(this.#tail, this.#cache);
@@ -421,6 +421,7 @@ export class FileMessageLog implements MessageLog {
   maintain(now: Millis): void {
     if (this.context.isLowOnSpace) this.#flusher.trimNewest();
     this.#cache.maintain(now);
+    this.#entries.release();
     this.firstMarker.retry();
     this.#tail.maintain(now, this.#flushes.running);
   }

@@ -169,6 +169,25 @@ Deno.test("written messages stay in memory up to 1 MiB, and for a second after t
   assert.deepEqual([context.cacheBudget.bytes, context.cacheBudget.all.size, await isRead(8)], [0, 0, true]);
 });
 
+Deno.test("the tails of all channels share one budget, and so do their cached index entries", async () => {
+  const { place, context, readBytes } = fixture({ readCacheBytes: 100_000, readBufferSize: 0 });
+  const logs = Array.from({ length: 8 }, (_, i) => {
+    place.files.makeDirectory(`/data/c${i}`);
+    return new FileMessageLog("foo", `/data/c${i}`, UNLIMITED, context);
+  });
+  const isKept = [];
+  for (const log of logs) {
+    putMany(log, "foo", 1, 1_000);
+    await log.flush();
+    isKept.push(await readBytes(() => lookup(log, 1_000)) === 0);
+  }
+  assert.deepEqual(isKept, [true, true, false, false, false, false, false, false]);
+  for (const log of logs) log.evictBefore(2);
+  assert.ok(context.cacheBudget.bytes >= 32_000 && context.cacheBudget.bytes <= 100_000);
+  for (const log of logs) log.release();
+  assert.deepEqual([context.tailBudget.free, context.cacheBudget.bytes], [200_000, 0]);
+});
+
 Deno.test("the read-ahead grows for a sequential reader and shrinks for a random one, within four blocks", async () => {
   const { log: first, again, context, readBytes } = fixture({ readBufferSize: 256 * 1024 });
   for (let i = 1; i <= 2_000; i++) put(first, "foo", i, "x".repeat(1_000));

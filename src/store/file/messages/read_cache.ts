@@ -17,6 +17,8 @@ const ENTRIES_PER_READ = 1024;
 /** The cache is cleared after this long without use. */
 const IDLE_TIME: Millis = 1000;
 
+export const NO_WORDS: Uint32Array = new Uint32Array(0);
+
 export class ReadCache {
   readonly #budget: ReadCacheBudget;
   readonly #checksum: Checksum | undefined;
@@ -31,7 +33,7 @@ export class ReadCache {
   #entries: Entries | undefined;
   #entriesOf: Slice | undefined;
   /** What {@link findEntry} found. */
-  words: Uint32Array = new Uint32Array(0);
+  words: Uint32Array = NO_WORDS;
   at = 0;
 
   /** @param limit bytes read ahead at most  @param checksum undefined: what is read is not checked */
@@ -110,14 +112,21 @@ export class ReadCache {
       record >= entries.record + entries.count
     ) {
       entries = readEntries(slice, record, ENTRIES_PER_READ, this.#checksum);
-      this.#entries = entries;
-      this.#entriesOf = slice;
+      this.#setEntries(entries, slice);
       this.#budget.all.add(this);
+      this.#budget.evictOthers(this);
     }
     this.#used = true;
     this.words = entries.words;
     this.at = (record - entries.record) * ENTRY_WORDS;
     return true;
+  }
+
+  #setEntries(entries: Entries | undefined, slice: Slice | undefined): void {
+    this.#budget.bytes += (entries?.words.byteLength ?? 0) - (this.#entries?.words.byteLength ?? 0);
+    this.#entries = entries;
+    this.#entriesOf = slice;
+    this.words = NO_WORDS;
   }
 
   /** Avoids searching the index file of a slice with gaps if the cached entries cover `sequence`. */
@@ -130,7 +139,7 @@ export class ReadCache {
 
   /** Drops the cached data of one slice, or of all slices. */
   clear(slice?: Slice): void {
-    if (slice === undefined || this.#entriesOf === slice) this.#entries = this.#entriesOf = undefined;
+    if (slice === undefined || this.#entriesOf === slice) this.#setEntries(undefined, undefined);
     for (const block of this.#blocks) {
       if (slice === undefined || block.slice === slice) this.#budget.bytes -= block.data.length;
     }

@@ -20,7 +20,7 @@ import type { DiskWriter, WriteSteps } from "../disk/mod.ts";
 import type { Append, WriteAheadLog } from "../wal/mod.ts";
 import { assert } from "../../../protocol/assert.ts";
 
-/** Written messages are kept up to this many bytes. */
+/** Written messages are kept up to this many bytes, if the budget of all tails has room. */
 const KEPT_BYTES = 4 * BLOCK_SIZE;
 /**
  * A larger batch fsyncs its messages before writing its index entries. After a crash, recovery therefore checks this
@@ -35,13 +35,17 @@ export class Tail {
   readonly #stamp = new MsgStamp();
   readonly #checksum: Checksum;
   readonly #pool: BlockPool;
+  readonly #budget: { free: number };
+  /** What this tail has taken from the budget. */
+  #counted = 0;
   /** Bytes of records that are not in a data file. */
   unwritten = 0;
   /** There was an append or read since the last {@link maintain}. */
   isUsed = false;
   #idleSince: Millis = -Infinity;
 
-  constructor(checksum: Checksum, pool: BlockPool) {
+  constructor(checksum: Checksum, pool: BlockPool, budget: { free: number }) {
+    this.#budget = budget;
     this.#pool = pool;
     this.#checksum = checksum;
   }
@@ -211,6 +215,15 @@ export class Tail {
       dropped++;
     }
     if (dropped > 0) blocks.splice(0, dropped);
+    this.#count();
+    if (!all && this.#budget.free < 0) this.trim(true);
+  }
+
+  #count(): void {
+    let bytes = 0;
+    for (const { data, entries } of this.#blocks) bytes += data.length + entries.byteLength;
+    this.#budget.free += this.#counted - bytes;
+    this.#counted = bytes;
   }
 
   /** Drops flushed blocks if the tail is idle and no flush is in flight (`busy`). */
@@ -223,5 +236,6 @@ export class Tail {
   clear(): void {
     this.#blocks.length = 0;
     this.unwritten = 0;
+    this.#count();
   }
 }

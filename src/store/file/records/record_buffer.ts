@@ -4,8 +4,8 @@ import { varintLength, writeVarint } from "../../../protocol/bytes/varint.ts";
 import { type Checksum, HEADER_SIZE, writeHeader } from "../format/mod.ts";
 
 const FIRST_SIZE = 256;
-/** A buffer that grew beyond this size is freed when it is cleared. */
-const KEPT_SIZE = 64 * 1024;
+/** A buffer that grew beyond this size is freed when it is cleared, because every channel has several. */
+const KEPT_SIZE = 4 * 1024;
 const FIELD_1 = 0x08, FIELD_2 = 0x10;
 
 export class RecordBuffer {
