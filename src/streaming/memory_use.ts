@@ -25,7 +25,7 @@ export const MEMORY_OF = {
 /** The figures of a stream and a consumer include this many tokens. */
 const USUAL_TOKENS = 64;
 /** A subscription may always have this many messages pending. */
-const PENDING_MIN = 16;
+const PENDING_MIN = 4;
 
 const definitions = new WeakMap<object, number>();
 

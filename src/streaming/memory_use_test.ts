@@ -45,7 +45,7 @@ Deno.test("each part of the state counts in its own sum", () => {
   });
 });
 
-Deno.test("a limit on pending messages leaves 16, and raising it resumes the deliveries", () => {
+Deno.test("a limit on pending messages leaves four, and raising it resumes the deliveries", () => {
   const driver = new StreamDriver();
   const consumer = driver.named("c");
   driver.connect();
@@ -53,9 +53,9 @@ Deno.test("a limit on pending messages leaves 16, and raising it resumes the del
   driver.machine.limitPending(0);
   driver.publish(30);
   driver.add(...new Array<string>(30).fill("a.a"));
-  assert.deepEqual([driver.pull(consumer, 99).length, driver.received(inbox).length], [16, 16]);
+  assert.deepEqual([driver.pull(consumer, 99).length, driver.received(inbox).length], [4, 4]);
   assert.deepEqual(driver.effectsOf(() => driver.machine.limitPending(0)), []);
-  for (const [more, expected] of [[4, 4], [Infinity, 24]] as const) {
+  for (const [more, expected] of [[4, 4], [Infinity, 48]] as const) {
     driver.machine.limitPending(more);
     driver.settle();
     assert.equal(driver.received().length, expected);
@@ -67,11 +67,11 @@ Deno.test("only the busy subscriptions share a change of the limit, also a negat
   const consumers = ["a", "b", "idle"].map((name) => driver.named(name));
   driver.add(...new Array<string>(30).fill("a.a"));
   for (const consumer of consumers.slice(0, 2)) driver.pull(consumer, 30);
-  for (const [more, expected] of [[40, [50, 50, 20]], [-10, [25, 25, 16]], [-100, [16, 16, 16]]] as const) {
+  for (const [more, expected] of [[40, [50, 50, 20]], [-10, [25, 25, 4]], [-100, [4, 4, 4]]] as const) {
     driver.machine.limitPending(more);
     assert.deepEqual([...driver.own.subscriptions.values()].map(({ pendingMax }) => pendingMax), expected);
   }
-  assert.equal(driver.pull(driver.named("new"), 30).length, 16);
+  assert.equal(driver.pull(driver.named("new"), 30).length, 4);
 });
 
 Deno.test("the subscriptions of a round share the allowance, and go on in short rounds without it", () => {
