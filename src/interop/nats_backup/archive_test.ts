@@ -51,6 +51,17 @@ Deno.test("an archive keeps gaps, the last sequence and consumers with long name
   assert.deepEqual(found.consumers, [{ name, config: { max_deliver: 3 }, created: 1_704_067_200_000_000_000n, state }]);
 });
 
+Deno.test("a block is read in parts, whatever the sizes of its records", async () => {
+  const sizes = [256 * 1024 - 31, 10, 256 * 1024 - 80, 10, 600_000, ...new Array(20).fill(100_000)];
+  const messages = sizes.map((size, i) => message(i + 1, new Uint8Array(size).fill(i)));
+  const chunks = [...compressed(tarOf(messages, 0), true)];
+  const digest = ({ sequence, payload }: LoadedMessage) => [sequence, payload.length, payload[0], payload.at(-1)];
+  assert.deepEqual((await read(chunks)).messages.map(digest), messages.map(digest));
+  const unread = new Set<number>();
+  await readArchive(async () => chunks.shift(), "S", { created: 0n, add: () => void unread.add(chunks.length) });
+  assert.ok(unread.size > 2, `the messages arrive in ${unread.size} parts`);
+});
+
 Deno.test("no block begins like a compressed one", () => {
   const [block] = tarOf([message(1, new Uint8Array(0x706d63 - 31))], 0).filter(({ length }) => length > 0x700000);
   assert.notDeepEqual(block!.subarray(0, 3), encoder.encode("cmp"));

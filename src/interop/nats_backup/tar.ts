@@ -59,6 +59,8 @@ export interface TarEntry {
   readonly size: number;
   /** Returns the content, which is valid until the next entry is requested. An entry that is not read is skipped. */
   read(): Promise<Uint8Array>;
+  /** Returns up to `length` bytes from `offset` on. It discards the content before `offset`, and invalidates earlier parts. */
+  part(offset: number, length: number): Promise<Uint8Array>;
 }
 
 /** Yields the regular files up to the archive's end marker. Rejects with BadArchive. */
@@ -75,13 +77,18 @@ export async function* tarEntries(input: ArchiveInput): AsyncGenerator<TarEntry>
     const prefix = text(Field.prefix, 155);
     const name = path ?? (prefix === "" ? "" : `${prefix}/`) + text(0, NAME_SIZE);
     let unread = size;
-    const read = () => {
-      unread = 0;
-      return input.read(size);
+    const part = async (offset: number, length: number) => {
+      await input.skip(offset - (size - unread));
+      unread = size - offset;
+      const wanted = Math.min(length, unread);
+      await input.fill(wanted);
+      if (input.available < wanted) throw new BadArchive("the archive is incomplete");
+      return input.peek().subarray(0, wanted);
     };
+    const read = () => part(0, size);
     path = undefined;
     if (type === "x" && size <= PAX_MAX) path = pathIn(await read());
-    else if (type === "0" || type === "") yield { name, size, read };
+    else if (type === "0" || type === "") yield { name, size, read, part };
     else if (type !== "5") throw new BadArchive(`${JSON.stringify(name)} in the archive is not a regular file`);
     await input.skip(unread + paddingOf(size));
   }

@@ -7,6 +7,7 @@ import {
   CorruptFile,
   decompressBlock,
   type IndexedBlock,
+  mayBeCompressed,
   type Meta,
   readBlockIndex,
   readConsumerState,
@@ -26,6 +27,8 @@ import { MetadataBudget } from "./metadata_budget.ts";
 import { tarEntries, type TarEntry } from "./tar.ts";
 
 const CHECKSUM_SIZE = 8;
+/** A plain block of up to 8 MB is read in parts of this size, or of one record. */
+const PART_BYTES = 256 * 1024;
 const SHOWN_ERROR_MAX = 500;
 
 export async function readTarArchive(input: ArchiveInput, stream: string, sink: ArchiveSink): Promise<ArchiveEnd> {
@@ -67,14 +70,15 @@ class StreamFiles {
   }
 
   /** Files that can be rebuilt from the others are skipped. Rejects with CorruptFile or BadArchive. */
-  async take({ name, size, read }: TarEntry): Promise<void> {
+  async take(entry: TarEntry): Promise<void> {
+    const { name, size, read } = entry;
     // Servers on Windows write backslashes.
     const path = name.replaceAll("\\", "/").replace(/^\.\//, "");
     if (path.startsWith("/") || path.split("/").includes("..")) throw new CorruptFile("its name leaves the stream");
     if (size > BLOCK_MAX) throw new CorruptFile(`it has ${size} bytes, and the maximum is ${BLOCK_MAX}`);
     const [, number, extension] = /^msgs\/(\d{1,10})\.(blk|idx)$/.exec(path) ?? [];
     const [, consumer, file] = /^obs\/([^/]+)\/(meta\.inf|o\.dat)$/.exec(path) ?? [];
-    if (extension === "blk") await this.#takeBlock(Number(number), await read());
+    if (extension === "blk") await this.#takeBlock(Number(number), entry);
     else if (extension === "idx") this.#takeBlockIndex(Number(number), await read());
     else if (consumer !== undefined) this.#takeConsumerFile(consumer, file!, await read());
     else if (path === "msgs/index.db") this.#takeIndex(await read());
@@ -133,16 +137,30 @@ class StreamFiles {
     if (block.messages === 0) this.#raiseLast(Math.max(block.last, block.first - 1), block.lastTimestamp);
   }
 
-  async #takeBlock(number: number, stored: Uint8Array): Promise<void> {
+  async #takeBlock(number: number, { size, read, part }: TarEntry): Promise<void> {
     if (number <= this.#block) throw new CorruptFile(`it follows block ${this.#block}`);
-    const bytes = decompressBlock(stored);
-    const indexed = this.#blockIndex?.number === number ? this.#blockIndex.block : undefined;
     this.#block = number;
+    if (mayBeCompressed(await part(0, PART_BYTES))) {
+      return void await this.#takeRecords(decompressBlock(await read()), 0, true);
+    }
+    for (let offset = 0, length = PART_BYTES, isLast = false; !isLast;) {
+      isLast = offset + length >= size;
+      const used = await this.#takeRecords(await part(offset, length), offset, isLast);
+      if (used === 0) length *= 2;
+      offset += used;
+    }
+  }
+
+  /** Returns the size of the whole records in this part of the newest block. */
+  async #takeRecords(bytes: Uint8Array, offset: number, isLast: boolean): Promise<number> {
+    const number = this.#block;
+    const indexed = this.#blockIndex?.number === number ? this.#blockIndex.block : undefined;
     this.#tail = bytes.length < CHECKSUM_SIZE ? new Uint8Array(CHECKSUM_SIZE) : bytes.slice(-CHECKSUM_SIZE);
     const reader = new BlockReader(bytes, this.#stream, number);
     for (let kind = reader.next(); kind !== undefined; kind = reader.next()) {
+      if (kind === "torn" && !isLast) break;
       if (kind === "corrupt" || kind === "torn") {
-        throw new CorruptFile(`the record at offset ${reader.start} is corrupt`);
+        throw new CorruptFile(`the record at offset ${offset + reader.start} is corrupt`);
       }
       const { sequence } = reader;
       if (sequence > this.#last) this.#raiseLast(sequence, reader.timestamp);
@@ -153,6 +171,7 @@ class StreamFiles {
       const added = this.#sink.add(reader.message());
       if (added !== undefined) await added;
     }
+    return reader.start;
   }
 
   #takeConsumerFile(name: string, file: string, bytes: Uint8Array): void {

@@ -126,12 +126,17 @@ export class BlockReader {
   }
 }
 
+/** Needs only the beginning of the block. */
+export function mayBeCompressed(bytes: Uint8Array): boolean {
+  return sameBytes(bytes, 0, Math.min(bytes.length, COMPRESSED.length), COMPRESSED, 0, COMPRESSED.length);
+}
+
 /** Returns the plain block, which is `bytes` itself unless the block is compressed. Throws CorruptFile. */
 export function decompressBlock(
   bytes: Uint8Array,
   allocate: (size: number) => Uint8Array = (size) => new Uint8Array(size),
 ): Uint8Array {
-  if (!sameBytes(bytes, 0, Math.min(bytes.length, COMPRESSED.length), COMPRESSED, 0, COMPRESSED.length)) return bytes;
+  if (!mayBeCompressed(bytes)) return bytes;
   const fields = new BinaryFields(bytes.subarray(COMPRESSED.length));
   const size = fields.unsigned();
   const rest = fields.rest();

@@ -40,9 +40,11 @@ import { type CapacityDependencies, refusalToGrow, refusalToReserve } from "../l
 import { channelNameFor } from "../api/stream_channel_name.ts";
 import { messagesOf, serialized, type StreamDependencies } from "../api/streams.ts";
 import { allSupport, Feature } from "../../../protocol/features.ts";
+import type { MemoryAdmission } from "../../memory/mod.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 
-const BATCH_BYTES = 1024 * 1024;
+/** A batch of small messages takes several times its size, so a small server has smaller ones. */
+const BATCH_BYTES = 1024 * 1024, SCANS_PER_BATCH = 4;
 /** What a missing sequence adds to the weight of a batch, because the store writes a placeholder for it. */
 const PLACEHOLDER_BYTES = 16;
 /** A channel-backed stream deletes messages one by one. With more gaps than this it is loaded as an indexed stream. */
@@ -62,7 +64,7 @@ export type LoadDependencies =
   & CommitDependencies
   & CapacityDependencies
   & Pick<StreamDependencies, "machine" | "recorder" | "clock" | "mutations" | "domain">
-  & { readonly log: Log; readonly accountName?: () => string };
+  & { readonly log: Log; readonly accountName?: () => string; readonly memory?: MemoryAdmission | undefined };
 
 export interface LoadOptions {
   /**
@@ -89,7 +91,8 @@ export class StreamLoad {
   #ids: string[] | undefined;
   #idsLength = 0;
   #prepared: FinishLoad | undefined;
-  readonly #writer = new LoadRecordWriter(BATCH_BYTES + BATCH_BYTES / 8);
+  readonly #batchBytes: number;
+  readonly #writer: LoadRecordWriter;
   readonly #sources: SourcePositions;
   /** Set with the first message. */
   #channel: StreamChannel | undefined;
@@ -107,6 +110,8 @@ export class StreamLoad {
 
   constructor(deps: LoadDependencies, config: StreamConfig, { isTrusted = false, indexed }: LoadOptions) {
     this.#deps = deps;
+    this.#batchBytes = Math.min(BATCH_BYTES, SCANS_PER_BATCH * (deps.memory?.budget.scanBytes ?? Infinity));
+    this.#writer = new LoadRecordWriter(Math.ceil(9 / 8 * this.#batchBytes));
     this.#isTrusted = isTrusted;
     this.#indexed = indexed;
     this.#isExact = allSupport(deps.journal, Feature.exactLoads);
@@ -259,7 +264,7 @@ export class StreamLoad {
       this.#last = sequence;
     }
     if (headers.length > 0) this.#sources.take(sequence, headers);
-    return this.#writer.size + this.#gapWeight < BATCH_BYTES ? undefined : this.#flush();
+    return this.#writer.size + this.#gapWeight < this.#batchBytes ? undefined : this.#flush();
   }
 
   /** Creates the channel, and indexes a channel-backed stream that could not hold the message. */
@@ -339,6 +344,7 @@ export class StreamLoad {
   async #flush(): Promise<void> {
     await this.#inFlight;
     if (this.#writer.size === 0) return;
+    this.#deps.memory?.budget.reclaim();
     const { name: channel, incarnation, stream } = this.channel;
     const refusal = refusalToGrow(this.#deps, { ...stream, config: { ...stream.config, max_bytes: -1 } }, 1);
     if (refusal !== undefined && !this.#isTrusted) throw new LoadRefused(refusal);
