@@ -1,5 +1,6 @@
 /** The consumers that this server serves while it leads, and the order in which their dispatch passes run. */
 import { AtTurnEnd } from "../../../ports/clock.ts";
+import { yieldAfter } from "../../../ports/time_slices.ts";
 import { bufferSizes } from "../../../protocol/buffer_sizes.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import { type Millis, type Nanos, nanosFromMillis, type Sequence } from "../../../protocol/units.ts";
@@ -30,6 +31,7 @@ export class ConsumerServices {
   /** The services whose next pass is due, in the order in which they run. */
   readonly #due = new Set<ConsumerService>();
   readonly #turnEnd: AtTurnEnd;
+  #isYielding = false;
   /** The consumers whose create request has no reply yet, by channel and name. */
   readonly #starting = new Set<string>();
   /** No pass runs before this server handles acks and flow-control replies. */
@@ -212,16 +214,25 @@ export class ConsumerServices {
     this.#turnEnd.schedule();
   }
 
+  /** Requests yield for several turns too, and would starve if each of those had passes. */
+  async #yield(busy: Millis): Promise<void> {
+    this.#isYielding = true;
+    await yieldAfter(this.#deps.clock, busy);
+    this.#isYielding = false;
+    this.#runPasses();
+  }
+
   /** A field, so that it waits for the lease only once however often it is passed. */
   readonly #runPasses = (): void => {
     const { outbound, clock } = this.#deps;
-    if (!this.#isOpen) return;
+    if (!this.#isOpen || this.#isYielding) return;
     if (!outbound.holdsLease) return outbound.whenLeased(this.#runPasses);
-    const until = clock.now() + TURN_MAX;
+    const begun = clock.now();
     // A service that becomes due again goes to the end, and runs in the next turn.
     let count = this.#due.size;
     for (const service of this.#due) {
-      if (count-- === 0 || clock.now() > until) return this.#turnEnd.schedule();
+      if (count-- === 0) return this.#turnEnd.schedule();
+      if (clock.now() - begun > TURN_MAX) return void this.#yield(clock.now() - begun);
       this.#due.delete(service);
       const { name, sub } = service.consumer;
       if (this.#starting.size === 0 || !this.#starting.has(`${sub.channel.name} ${name}`)) service.dispatch();
