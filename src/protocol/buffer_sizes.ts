@@ -42,7 +42,11 @@ export function bufferSizes(memory = 0): BufferSizes {
   /** Scales `usual` down, but not below `least`. */
   const sized = (usual: number, least: number) => Math.max(least, Math.floor(usual * share));
   return {
-    publishes: { inFlight: sized(16 * MB, 2 * MB), waiting: sized(64 * MB, 4 * MB), most: sized(256 * MB, 24 * MB) },
+    publishes: {
+      inFlight: sized(16 * MB, MB),
+      waiting: sized(64 * MB * Math.min(1, 8 * share), 2 * MB),
+      most: sized(256 * MB, 24 * MB),
+    },
     keptPublishes: sized(64 * MB, 4 * MB),
     log: { windowBytes: sized(4 * MB, MB), cacheBytes: sized(4 * MB, MB), applyBytes: sized(8 * MB, MB) },
     deliveries: sized(4 * MB, MB / 2),

@@ -14,7 +14,7 @@ Deno.test("buffers shrink with less memory, down to a usable minimum", () => {
   assert.equal(bufferSizes(256 * MB).publishes.waiting, 16 * MB);
   const { publishes, keptPublishes, log, readCaches, unconfirmed } = bufferSizes(16 * MB);
   const least = [publishes.waiting, keptPublishes, log.windowBytes, log.cacheBytes, readCaches, unconfirmed];
-  assert.deepEqual(least.map((bytes) => bytes / MB), [4, 4, 1, 1, 1, 2]);
+  assert.deepEqual(least.map((bytes) => bytes / MB), [2, 4, 1, 1, 1, 2]);
   assert.deepEqual([64, 128, 512].map((memory) => bufferSizes(memory * MB).readCaches / MB), [1, 4, 64]);
 });
 

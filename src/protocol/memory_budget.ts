@@ -65,6 +65,7 @@ export type StateClass = keyof typeof CEILINGS;
 const OVERHEAD_BYTES = 24 * MB, OVERHEAD_MIN = 0.2, OVERHEAD_MAX = 0.3;
 /** They get this share of the budget whatever the state takes, so an operator can connect. */
 const CLIENTS_MIN = 0.1;
+const MANY_CLIENTS = 0.2;
 const SUBSCRIPTIONS_MORE = 0.02;
 /** With less room than this share, the server warns. */
 export const SHORT_SHARE = 0.2;
@@ -209,6 +210,11 @@ export class MemoryBudget implements MemoryReport {
   admitsSubscription(bytes: number): boolean {
     return this.admitsClient(bytes - SUBSCRIPTIONS_MORE * this.capacity) ||
       this.clients + bytes <= Math.min((1 - OVERHEAD_MIN) * this.capacity, this.capacity - this.#state);
+  }
+
+  /** Whether connections must not enlarge their buffers merely for speed. */
+  get hasManyClients(): boolean {
+    return this.clients > MANY_CLIENTS * this.capacity;
   }
 
   /** Whether connections must return the buffers that they do not use. */

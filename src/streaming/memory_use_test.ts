@@ -77,7 +77,7 @@ Deno.test("only the busy subscriptions share a change of the limit, also a negat
 Deno.test("the subscriptions of a round share the allowance, and go on in short rounds without it", () => {
   const driver = new StreamDriver();
   driver.connect();
-  for (const queueGroup of ["", "", "group"]) driver.sub({ queueGroup });
+  for (const group of ["", "", "group"]) driver.sub({ group });
   driver.machine.allowDeliveries(30);
   const sent = driver.effectsOf(() => driver.publish(15)).filter((effect) => effect.kind === "sent");
   assert.deepEqual(sent.map(({ sequences }) => sequences.length), [10, 10, 10, 4, 4, 4, 1, 1, 1]);

@@ -82,6 +82,7 @@ export class MemoryAdmission {
     this.#copies = deps.clustered ? NODE_COPIES : 1;
     this.#credit = deps.budget.capacity === Infinity ? Infinity : 0;
     deps.budget.refresh = (age = CLIENT_AGE) => this.count(age);
+    this.#allowDeliveries();
   }
 
   /** Adds a part of the server whose memory the machine does not know. */
@@ -180,11 +181,15 @@ export class MemoryAdmission {
     this.#members = memberBudgets(journal, machine.state);
     this.#countedAt = now;
     this.#hasNewCount = true;
-    machine.allowDeliveries(PENDING_SHARE * budget.capacity / MEMORY_OF.pendingMessage);
+    this.#allowDeliveries();
     this.#countedChanges = machine.changes.position();
     this.#debit = 0;
     this.#credit = Math.min(this.#leastRoom("addition")[0] / 2, DEBIT_SHARE * budget.capacity);
     return true;
+  }
+
+  #allowDeliveries(): void {
+    this.#deps.machine.allowDeliveries(PENDING_SHARE * this.budget.capacity / MEMORY_OF.pendingMessage);
   }
 
   /** A debit is an upper bound, so a large one must not cause a refusal. */

@@ -34,8 +34,8 @@ import type { ReplyLog } from "./reply_log.ts";
 import { StreamWrites } from "./stream_writes.ts";
 import type { MemoryAdmission } from "../memory/mod.ts";
 
-/** A batch is closed at this size regardless of its count, which keeps log entries small. */
-const BATCH_BYTES = 512 * 1024;
+/** A batch is closed at this size regardless of its count, which keeps log entries small. Its buffer would double at 512 KiB. */
+const BATCH_BYTES = 480 * 1024;
 /** The acks of a batch this small are flushed at once if no other batch is in flight. */
 const FEW_MESSAGES = 4;
 /** An upper bound on what the sequence, timestamp and redelivery fields add to a delivered message. */
@@ -211,9 +211,11 @@ export class Publisher {
       if (this.#queue.close(batch)) this.#sendFull();
       else this.flush();
     }
-    if (!this.#isLate && this.#waitingBytes + this.#queue.size <= this.share * this.#allowance.waiting) return;
+    const isFull = this.#waitingBytes + this.#queue.size > this.share * this.#allowance.waiting;
+    if (!this.#isLate && !isFull) return;
     this.#caughtUp ??= Promise.withResolvers();
-    this.#bus.holdBack?.(this.#caughtUp.promise);
+    // One more read of each of many publishers would be a multiple of the allowance.
+    this.#bus.holdBack?.(this.#caughtUp.promise, isFull);
   }
 
   #sendFull(): void {

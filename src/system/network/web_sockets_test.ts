@@ -216,7 +216,7 @@ Deno.test("WebSocket: input stays in the socket while the reader does not ask fo
   login.resolve();
   for (const chunks of [3, 6]) {
     await readAll(connection, 3 * 16 * 122);
-    for (let before; before !== reads; await new Promise(setImmediate)) before = reads;
+    for (let before = -1; before !== reads; await new Promise(setImmediate)) before = reads;
     assert.ok(reads <= chunks + 2, `${reads} reads`);
   }
   await connection.close();

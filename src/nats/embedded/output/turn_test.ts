@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import type { Outbox } from "./outbox.ts";
-import { Turn } from "./turn.ts";
+import { type Source, Turn } from "./turn.ts";
+
+const source = (): Source => ({ holdNextFrame() {} });
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 
 function setUp() {
@@ -9,7 +11,7 @@ function setUp() {
   const turn = new Turn(clock);
   turn.onEnd(() => events.push("end"));
   const outbox = (name: string) => ({ dirty: false, flush: () => events.push(name) }) as unknown as Outbox;
-  const read = (source: object, out?: Outbox) => {
+  const read = (source: Source, out?: Outbox) => {
     turn.begin(source);
     if (out !== undefined) turn.mark(out);
     turn.end();
@@ -19,7 +21,7 @@ function setUp() {
 
 Deno.test("Turn ends a batch at once with one busy connection, and at the end of the turn with several", () => {
   const { clock, events, outbox, read } = setUp();
-  const [a, b] = [{}, {}];
+  const [a, b] = [source(), source()];
   const out = outbox("flush");
   for (let i = 0; i < 3; i++) {
     read(a, out);
@@ -38,7 +40,7 @@ Deno.test("Turn ends a batch at once with one busy connection, and at the end of
 
 Deno.test("Turn joins a read that filled its buffer with the next one", () => {
   const { clock, events, turn, outbox, read } = setUp();
-  const connection = {};
+  const connection = source();
   const out = outbox("flush");
   for (let i = 0; i < 3; i++) {
     read(connection, out);
@@ -65,14 +67,14 @@ Deno.test("Turn flushes each outbox once, after the listeners, with what they pu
   const { clock, events, turn, outbox, read } = setUp();
   const [first, second] = [outbox("first"), outbox("second")];
   turn.onEnd(() => turn.mark(second));
-  turn.begin({});
+  turn.begin(source());
   turn.mark(first);
   turn.mark(first);
   turn.end();
   clock.runDue();
   assert.deepEqual(events, ["end", "first", "second"]);
   events.length = 0;
-  read({});
+  read(source());
   clock.runDue();
   assert.deepEqual(events, ["end", "second"]);
 });

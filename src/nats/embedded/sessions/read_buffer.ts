@@ -2,6 +2,8 @@
 
 const SMALL: number = 1024;
 const LARGE: number = 64 * 1024;
+/** While it is frugal, a buffer grows beyond this size only for a frame that needs it. */
+const MEDIUM: number = 16 * 1024;
 /** A large buffer is released after this many consecutive small reads. */
 const SMALL_READS = 8;
 
@@ -37,6 +39,7 @@ export class ReadBuffer {
   bytes: Uint8Array;
   /** The bytes that are not consumed yet. */
   filled = 0;
+  isFrugal = false;
   readonly #sizes: BufferSizes;
   #smallReads = 0;
   /** Size of the largest buffer that a message has filled here. */
@@ -67,7 +70,7 @@ export class ReadBuffer {
   /** The memory that the incomplete frame after `used` needs, if that exceeds `allowed`, otherwise 0. See {@link consume}. */
   neededAfter(used: number, wanted: number, allowed: number = LARGE): number {
     const { length } = this.bytes;
-    const size = Math.max(wanted, length, this.isFull ? Math.min(2 * length, LARGE) : 0);
+    const size = Math.max(wanted, length, this.isFull ? Math.min(2 * length, this.#grownMax) : 0);
     return used < this.filled && size > allowed ? size : 0;
   }
 
@@ -100,11 +103,15 @@ export class ReadBuffer {
     this.#outgrown = undefined;
   }
 
+  get #grownMax(): number {
+    return this.isFrugal ? MEDIUM : LARGE;
+  }
+
   #fitting(wasFull: boolean, wanted: number): number {
     const { filled, bytes: { length: size } } = this;
     const { smallest, kept } = this.#sizes;
     if (filled === size) return wanted > size ? Math.min(2 * size, wanted) : 2 * size;
-    if (wasFull && size < LARGE) return 2 * size;
+    if (wasFull && size < this.#grownMax) return 2 * size;
     if (filled === 0 && this.#smallReads > SMALL_READS) return Math.min(size, smallest);
     if (filled > 0 || size <= kept) return size;
     this.#largest = size;

@@ -42,3 +42,12 @@ Deno.test("a buffer keeps its first size until a frame needs more, and does not 
   };
   assert.deepEqual([2, 300, 2, 5_000, 2].map(sizeAfterFrames).toSpliced(3, 1), [256, 600, 600, 1_024]);
 });
+
+Deno.test("a frugal buffer grows to 16 KiB for a busy sender, and further only for a frame", () => {
+  const buffer = Object.assign(new ReadBuffer(CLIENT_BUFFERS), { isFrugal: true });
+  const fill = () => buffer.filled = buffer.bytes.length;
+  for (let i = 0; i < 10; i++) buffer.consume(fill(), buffer.filled, 0, true);
+  assert.equal(buffer.bytes.length, 16_384);
+  buffer.consume(0, fill(), 20_000, true);
+  assert.equal(buffer.bytes.length, 20_000);
+});

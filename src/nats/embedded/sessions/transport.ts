@@ -221,6 +221,7 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
         const wanted = meter.mayAnticipate(this.frameLength)
           ? this.frameLength
           : buffer.nextStep(used, this.frameLength);
+        buffer.isFrugal = meter.isReserving && memory.hasManyClients;
         const isShort = memory.isShortForClients;
         allowed = isShort && meter.isReserving ? Math.max(counted, smallest) : kept;
         const granted = meter.isBeforeLogin ? undefined : meter.reserve(buffer.neededAfter(used, wanted, allowed));
