@@ -271,7 +271,7 @@ export class StreamingHost {
   /** Opens a NATS connection for the streaming server. */
   async #connect(nats: Nats, role: string): Promise<MessageBus> {
     const bus = await nats.connect(role);
-    return this.#part?.connected(bus) ?? bus;
+    return this.#part?.connected(bus, bufferSizes(this.#system.usage?.().memoryLimit).stalled) ?? bus;
   }
 
   async #openStore(): Promise<Store> {

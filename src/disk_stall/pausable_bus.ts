@@ -17,13 +17,15 @@ import type { Millis } from "../protocol/units.ts";
 import type { DiskStall } from "./disk_stall.ts";
 import type { Provenance } from "../protocol/provenance.ts";
 
-const HELD_BYTES_MAX = 64 * 1024 * 1024;
+/** The objects of one queued message. */
+const MESSAGE_BYTES = 512;
 
 export class PausableBus implements MessageBus {
   readonly #inner: MessageBus;
   readonly #stall: DiskStall;
   /** The bus whose queue limit and batch listener apply: this one, or the one that opened it in another account. */
   readonly #root: PausableBus;
+  readonly #heldMax: number;
   #heldBytes = 0;
   #batchEnded: () => void = () => {};
   readonly publishAs?: NonNullable<MessageBus["publishAs"]>;
@@ -42,10 +44,11 @@ export class PausableBus implements MessageBus {
   readonly onSubscribers?: NonNullable<MessageBus["onSubscribers"]>;
   readonly inAccount?: NonNullable<MessageBus["inAccount"]>;
 
-  constructor(inner: MessageBus, stall: DiskStall, root?: PausableBus) {
+  constructor(inner: MessageBus, stall: DiskStall, heldMax: number, root?: PausableBus) {
+    this.#heldMax = heldMax;
     this.#root = root ?? this;
     if (inner.inAccount !== undefined) {
-      this.inAccount = (name) => new PausableBus(inner.inAccount!(name), stall, this.#root);
+      this.inAccount = (name) => new PausableBus(inner.inAccount!(name), stall, heldMax, this.#root);
     }
     this.#inner = inner;
     this.#stall = stall;
@@ -118,8 +121,8 @@ export class PausableBus implements MessageBus {
     const start = message.subjectStart;
     const size = message.payloadEnd - start;
     const root = this.#root;
-    if (root.#heldBytes + size > HELD_BYTES_MAX) return;
-    root.#heldBytes += size;
+    if (root.#heldBytes + size > this.#heldMax) return;
+    root.#heldBytes += size + MESSAGE_BYTES;
     const copy: Inbound = {
       buffer: message.buffer.slice(start, message.payloadEnd),
       subjectStart: 0,
@@ -132,7 +135,7 @@ export class PausableBus implements MessageBus {
       noResponders: message.noResponders,
     };
     this.#stall.enter(() => {
-      root.#heldBytes -= size;
+      root.#heldBytes -= size + MESSAGE_BYTES;
       take(copy);
       root.#batchEnded();
     });

@@ -55,9 +55,9 @@ export class PausablePart {
     return this.#stall.isOn;
   }
 
-  /** Wraps a NATS connection for the pausable part. */
-  connected(bus: MessageBus): MessageBus {
-    return new PausableBus(bus, this.#stall);
+  /** Wraps a NATS connection for the pausable part. It queues up to `heldMax` bytes during a stall. */
+  connected(bus: MessageBus, heldMax: number): MessageBus {
+    return new PausableBus(bus, this.#stall, heldMax);
   }
 
   #hangs(since: Millis, path: string): void {

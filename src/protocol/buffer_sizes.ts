@@ -11,6 +11,8 @@ export interface BufferSizes {
   readonly publishes: PublishBudget;
   /** Publishes that a follower buffers so that it can propose them after a failover. */
   readonly keptPublishes: number;
+  /** The messages that a node queues while its disk stalls. */
+  readonly stalled: number;
   /** The Raft log: the in-flight window per follower, the entry cache, and the entries being applied. */
   readonly log: { readonly windowBytes: number; readonly cacheBytes: number; readonly applyBytes: number };
   /** The size of one read and send for a subscription. */
@@ -48,6 +50,7 @@ export function bufferSizes(memory = 0): BufferSizes {
       most: sized(256 * MB, 24 * MB),
     },
     keptPublishes: sized(64 * MB, 4 * MB),
+    stalled: sized(128 * MB * Math.min(1, 4 * share), 4 * MB),
     log: { windowBytes: sized(4 * MB, MB), cacheBytes: sized(4 * MB, MB), applyBytes: sized(8 * MB, MB) },
     deliveries: sized(4 * MB, MB / 2),
     // They must fit beside a full budget, so below 512 MB they shrink faster than the memory.

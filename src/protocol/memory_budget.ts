@@ -16,7 +16,7 @@ export const POOL_MIN = 16 * MB;
 const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
 /** The share of the buffers for messages that mirrors and sources have yet to store. */
 const COPIES_SHARE = 1 / 4;
-const WORK_SHARE = 1 / 8;
+const WORK_SHARE = 1 / 8, BATCHES_SHARE = 1 / 3;
 const IN_FLIGHT_MIN = 1 / 3;
 /** A read of small messages leaves many times its size as garbage. */
 const SCAN_SHARE = 1 / 256;
@@ -102,6 +102,8 @@ export class MemoryBudget implements MemoryReport {
   readonly capacity: number;
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
   readonly copies: CopyMemory = new CopyMemory(() => COPIES_SHARE * this.bufferShare * this.pool);
+  /** The bytes of the open atomic batches of all accounts. */
+  openBatchBytes = 0;
   /** Brings the state's figures up to date, if they are older than `age`. The streaming server sets it. */
   refresh: (age?: Millis) => void = () => {};
   /**
@@ -146,6 +148,11 @@ export class MemoryBudget implements MemoryReport {
   /** The bytes that the objects of one kind of work in flight may take. They leave a multiple of that as garbage. */
   get workBytes(): number {
     return WORK_SHARE * this.bufferShare * this.pool;
+  }
+
+  /** The limit of {@link openBatchBytes}. A commit copies its batch twice. */
+  get openBatchesMax(): number {
+    return BATCHES_SHARE * this.bufferShare * this.pool;
   }
 
   /** As {@link bufferShare}, for publishes in flight. A full server still needs room for several of the largest. */

@@ -110,6 +110,12 @@ export class MessagePacker {
     return this.#count++;
   }
 
+  /** Makes room for `count` messages of streams with this size in all. Growing in steps would leave eight times as much garbage. */
+  reservePlain(count: number, bytes: number): void {
+    const needed = this.#used + bytes + count * (FIELD_OVERHEAD + HEADERS_OVERHEAD + ORIGIN_TIME_BYTES);
+    if (needed > this.#bytes.length) this.#growBytes(needed);
+  }
+
   /** Returns the batch as views, which are valid until {@link reset}. */
   packed(): PackedMessages {
     return {

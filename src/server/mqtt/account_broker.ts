@@ -68,7 +68,7 @@ interface Handlers {
 }
 
 export class AccountBroker {
-  readonly natsPublishes: NatsPublishes = new NatsPublishes((task) => this.#schedule(() => task(this.#ready.parts)));
+  readonly natsPublishes: NatsPublishes;
   /** Each rejects one call of {@link run}. */
   readonly #aborts = new Set<(error: unknown) => void>();
   readonly #deps: AccountDependencies;
@@ -86,6 +86,10 @@ export class AccountBroker {
 
   constructor(deps: AccountDependencies, beginning: Beginning) {
     this.#deps = deps;
+    this.natsPublishes = new NatsPublishes(
+      (task) => this.#schedule(() => task(this.#ready.parts)),
+      deps.memory?.budget,
+    );
     this.#inherited = beginning.inherited;
     this.#failed = (error) => this.#isClosed || beginning.failed(error);
     this.#schedule(() => this.#recover(beginning));

@@ -8,9 +8,10 @@ import { millisFromNanos } from "../../protocol/units.ts";
 import { deliveryIn } from "../jetstream/mod.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { aged } from "./records.ts";
+import type { MemoryBudget } from "../../protocol/memory_budget.ts";
 import { skipsFullQueues } from "../../protocol/jetstream/mod.ts";
 
-/** Further messages are refused while those that await their turn have this size. */
+/** Further messages are refused while those that await their turn have this size, or less on a small server. */
 const WAITING_BYTES = 32 * 1024 * 1024;
 /** What a message counts for besides its bytes. */
 const MESSAGE_BYTES = 256;
@@ -19,10 +20,12 @@ type Done = (result: NatsPublishResult) => void;
 
 export class NatsPublishes {
   readonly #run: (task: (parts: AccountParts) => void) => void;
+  readonly #budget: MemoryBudget | undefined;
   #waitingBytes = 0;
 
   /** `run` schedules a task of the account. */
-  constructor(run: (task: (parts: AccountParts) => void) => void) {
+  constructor(run: (task: (parts: AccountParts) => void) => void, budget: MemoryBudget | undefined) {
+    this.#budget = budget;
     this.#run = run;
   }
 
@@ -30,7 +33,8 @@ export class NatsPublishes {
   receive(request: NatsPublish, done: Done): void {
     const { message } = request;
     const size = MESSAGE_BYTES + message.subject.length + message.properties.length + message.payload.length;
-    if (this.#waitingBytes > WAITING_BYTES) return done(refusal("too many publishes are waiting"));
+    const limit = Math.min(WAITING_BYTES, 2 * (this.#budget?.workBytes ?? Infinity));
+    if (this.#waitingBytes > limit) return done(refusal("too many publishes are waiting"));
     this.#waitingBytes += size;
     this.#run((parts) => {
       this.#waitingBytes -= size;

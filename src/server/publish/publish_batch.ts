@@ -90,6 +90,11 @@ export class PublishBatch {
       places.set(this.#places);
       this.#places = places;
     }
+    let bytes = 0;
+    for (const { subject, message: { replyStart, replyEnd, headersStart, payloadEnd } } of publishes) {
+      bytes += subject.length + replyEnd - replyStart + payloadEnd - headersStart;
+    }
+    this.#packer.reservePlain(publishes.length, bytes);
     for (const { subject, message } of publishes) this.addPlain(channel, subject, message, true);
   }
 

@@ -11,6 +11,7 @@ const NEW_CHANNELS = 64;
 
 export class PublishQueue {
   readonly #capacity: number;
+  readonly #pooledBytes: number;
   readonly #pool: PublishBatch[] = [];
   /** The open batch for existing channels. The full batches precede it. */
   #known: PublishBatch;
@@ -22,8 +23,9 @@ export class PublishQueue {
   /** Something was published since the last {@link maintain}. */
   #isUsed = false;
 
-  /** `capacity` is the maximum number of messages per batch. */
-  constructor(capacity: number) {
+  /** `capacity` is the maximum number of messages per batch. A batch of more than `pooledBytes` is not reused. */
+  constructor(capacity: number, pooledBytes = Infinity) {
+    this.#pooledBytes = pooledBytes;
     this.#capacity = capacity;
     this.#known = new PublishBatch(capacity);
   }
@@ -89,9 +91,10 @@ export class PublishQueue {
 
   /** Returns a finished batch to the pool. */
   release(batch: PublishBatch): void {
+    const isSmall = batch.size <= this.#pooledBytes;
     batch.reset();
     this.#isUsed = true;
-    if (this.#pool.length < POOLED_BATCHES) this.#pool.push(batch);
+    if (isSmall && this.#pool.length < POOLED_BATCHES) this.#pool.push(batch);
   }
 
   #empty(): PublishBatch {

@@ -130,8 +130,8 @@ export class Publisher {
     this.#log = deps.log;
     this.#replies = new PublishReplies(deps);
     this.#limit = Math.max(1, Math.min(deps.batchMessages, 65_535));
-    this.#queue = new PublishQueue(this.#limit);
     this.#allowance = deps.budget ?? bufferSizes().publishes;
+    this.#queue = new PublishQueue(this.#limit, this.#allowance.inFlight + BATCH_BYTES);
   }
 
   /** The refusal counts by reason. */

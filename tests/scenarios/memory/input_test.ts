@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Connection } from "../../../src/ports/network.ts";
 import { siteTest } from "../../support/mqtt/mqtt_site.ts";
 import type { NatsWire } from "../../support/nats/nats_wire.ts";
-import { MB, SMALL, used } from "./support.ts";
+import { client, create, headers, MB, put, SMALL, used } from "./support.ts";
 
 const encoder = new TextEncoder();
 const FIRST_PART = encoder.encode(`PUB a 60000\r\n${"x".repeat(59_000)}`);
@@ -45,4 +45,41 @@ siteTest("a leaf node is refused while clients take the budget, and its buffers 
   await site.until(async () => await leaves() === 1);
   const bytes = await used(hub, "connections");
   assert.ok(bytes > 192 * 1024, `${bytes} bytes`);
+});
+
+siteTest("publishers that outrun the quorum stop at their next message", { ...SMALL, nodes: 3 }, async (site) => {
+  const node = site.leader!;
+  const publishers = await Promise.all(Array.from({ length: 40 }, () => client(node)));
+  await create(publishers[0]!, "S");
+  await put(publishers[0]!, "S.a");
+  site.isolate(node);
+  const burst = new TextEncoder().encode(`PUB S.a 1000\r\n${"x".repeat(1_000)}\r\n`.repeat(120));
+  const written = publishers.map(({ connection }) => connection.write(burst));
+  await site.sleep(40);
+  const { in_bytes: read } = await node.page("/varz");
+  assert.ok(read > MB && read < 2 * MB, `${read} bytes are read`);
+  site.cut.clear();
+  await Promise.all(written);
+  const acks = await Promise.all(publishers.map((each) => put(each, "S.a")));
+  assert.equal(Math.max(...acks.map(({ seq }) => seq)), 1 + 40 * 121);
+});
+
+siteTest("open atomic batches take a third of the free memory, and one of them half of that", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "A", { allow_atomic: true });
+  const send = async (id: string, from: number, to: number, ...more: string[]) => {
+    let ack;
+    for (let i = from; i <= to; i++) {
+      const lines = [`Nats-Batch-Id: ${id}`, `Nats-Batch-Sequence: ${i}`];
+      if (i < to || more.length === 0) await nats.publish("A.a", "x".repeat(500_000), { headers: headers(...lines) });
+      else ack = await put(nats, "A.a", headers(...lines, ...more), "x".repeat(500_000));
+    }
+    return ack?.error?.err_code ?? ack?.seq;
+  };
+  const commit = "Nats-Batch-Commit: 1";
+  assert.equal(await send("large", 1, 6, commit), 10199);
+  for (const id of ["a", "b"]) await send(id, 1, 4);
+  assert.equal(await send("c", 1, 4, commit), 10210);
+  assert.equal(await send("a", 5, 5, commit), 5);
+  assert.equal(await send("c", 1, 4, commit), 9);
 });

@@ -3,6 +3,7 @@
  * the publishes that it has buffered, or finds a gap and refuses the batch.
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import {
   type ApiError,
   ApiErrors,
@@ -28,6 +29,10 @@ const DEFAULT_LIMITS: Required<BatchLimits> = {
 };
 /** A batch is one log entry, and a cluster commits nothing else while that is replicated and synced. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/** The objects of one message. */
+const MESSAGE_BYTES = 512;
+/** Garbage is collected before a batch of this size is copied. */
+const LARGE_BATCH = 512 * 1024;
 const OVERSIZED_MAX = 1_000;
 
 export type AbandonReason = "timeout" | "large" | "incomplete" | "unsupported";
@@ -46,6 +51,7 @@ export interface BatchDependencies {
   readonly clock: Clock;
   /** The most bytes of all open batches. One batch may have at most half of them. */
   readonly maxBytes: number;
+  readonly budget: Pick<MemoryBudget, "openBatchBytes" | "openBatchesMax" | "reclaim">;
   readonly limits?: BatchLimits | undefined;
   /** Called for a batch that is dropped. With a reason, its publisher may not learn of that. */
   readonly abandoned: (batch: OpenBatch, reason: AbandonReason | undefined) => void;
@@ -97,9 +103,11 @@ export class OpenBatches {
     batch.messages.push(publish);
     batch.bytes += bytes;
     this.#bytes += bytes;
+    this.#deps.budget.openBatchBytes += bytes + MESSAGE_BYTES;
     if (commit !== END_OF_BATCH && problem !== undefined) batch.problem ??= { index: sequence - 1, error: problem };
     if (commit === undefined) return void this.#extend(batch);
     this.#remove(batch);
+    if (batch.bytes >= LARGE_BATCH) this.#deps.budget.reclaim();
     return batch;
   }
 
@@ -142,16 +150,17 @@ export class OpenBatches {
     count: number,
     bytes: number,
   ): [ApiError, AbandonReason?] | undefined {
-    const { maxBytes } = this.#deps;
+    const { maxBytes, budget } = this.#deps;
     if (commit !== "1" && commit !== END_OF_BATCH) return [PublishErrors.atomicCommitInvalid];
     if (requiredLevel !== undefined && exceedsApiLevel(requiredLevel)) {
       return [ApiErrors.apiLevelRequired, "unsupported"];
     }
     if (sequence !== batch.messages.length + 1 || count === 0) return [PublishErrors.atomicIncomplete, "incomplete"];
     if (count > this.#limits.max_msgs) return [atomicTooLarge(String(this.#limits.max_msgs)), "large"];
-    const limit = Math.min(BATCH_BYTES_MAX, Math.floor(maxBytes / 2));
+    const limit = Math.min(BATCH_BYTES_MAX, Math.floor(Math.min(maxBytes, budget.openBatchesMax) / 2));
     if (batch.bytes + bytes > limit) return [atomicTooLarge(`${limit} bytes`), "large"];
-    return this.#bytes + bytes > maxBytes ? [PublishErrors.atomicTooMany, "large"] : undefined;
+    const isFull = this.#bytes + bytes > maxBytes || budget.openBatchBytes + bytes > budget.openBatchesMax;
+    return isFull ? [PublishErrors.atomicTooMany, "large"] : undefined;
   }
 
   #extend(batch: OpenBatch): void {
@@ -184,6 +193,7 @@ export class OpenBatches {
     if (batches.size === 0) this.#streams.delete(batch.channel);
     this.#all.delete(batch);
     this.#bytes -= batch.bytes;
+    this.#deps.budget.openBatchBytes -= batch.bytes + MESSAGE_BYTES * batch.messages.length;
     if (this.#all.size > 0) return;
     this.#timer?.();
     this.#timer = undefined;

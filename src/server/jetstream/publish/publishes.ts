@@ -39,6 +39,7 @@ import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
 import { runInSlices } from "../../../ports/time_slices.ts";
+import { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import type { MemoryAdmission } from "../../memory/mod.ts";
 import { STREAM_OFFLINE } from "../limits/offline_streams.ts";
 import { mostMemoryOf, refusalOfMemory } from "../limits/publish_memory.ts";
@@ -111,7 +112,14 @@ export class StreamPublishes implements PlainReplies {
     this.#deps = deps;
     const maxBytes = deps.publisher.maxWaitingBytes / 2;
     const { clock, serverLimits: { batch: limits } = {} } = deps;
-    this.#batches = new OpenBatches({ clock, maxBytes, limits, abandoned: (...args) => this.#abandoned(...args) });
+    const budget = deps.memory?.budget ?? new MemoryBudget();
+    this.#batches = new OpenBatches({
+      clock,
+      maxBytes,
+      budget,
+      limits,
+      abandoned: (...args) => this.#abandoned(...args),
+    });
   }
 
   /** Updates the subscriptions for the channel's stream, which may have been created, updated or deleted. */

@@ -15,39 +15,42 @@ import { useStored } from "./stored_copy.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import type { GetRequest } from "./wanted_message.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
-
-/** Further gets are left to the leader, which has its own limit. */
-const IN_FLIGHT_MAX = 10_000;
+import type { MemoryAdmission } from "../../memory/mod.ts";
+import { RequestsInFlight } from "../api/requests_in_flight.ts";
 
 export class FollowerGets {
   readonly #deps: StreamDependencies;
   readonly #turns: TurnQueue;
-  #inFlight = 0;
+  /** Further gets are left to the leader, which has its own limit. */
+  readonly #inFlight: RequestsInFlight;
 
-  constructor(deps: StreamDependencies) {
+  constructor(deps: StreamDependencies & { readonly memory?: MemoryAdmission | undefined }) {
+    this.#inFlight = new RequestsInFlight(deps.memory?.budget);
     this.#deps = deps;
     this.#turns = new TurnQueue(deps.clock, GETS_PER_TURN);
   }
 
   /** Returns `undefined` if the request is for the leader. */
   prepare(request: ApiRequest): FollowerRead | undefined {
-    if (this.#deps.journal.followerReads?.isAvailable !== true || this.#inFlight >= IN_FLIGHT_MAX) return undefined;
+    if (this.#deps.journal.followerReads?.isAvailable !== true || this.#inFlight.isFull) return undefined;
     const wanted = this.#streamOf(request) && singleGetOf(request);
     return wanted && (() => this.#serve(request, wanted));
   }
 
   async #serve(request: ApiRequest, wanted: GetRequest): Promise<boolean> {
-    this.#inFlight++;
+    this.#inFlight.begin();
+    const drained = this.#inFlight.backpressure();
+    if (drained !== undefined) this.#deps.bus.holdBack?.(drained, true);
     try {
       if (!await this.#deps.journal.followerReads!.catchUp()) return false;
       const reply = () => readPaced(this.#deps.bus, singleReply(request.reply), () => this.#reply(request, wanted));
-      const isServed = this.#inFlight === 1 ? reply() : this.#turns.run(reply);
+      const isServed = this.#inFlight.count === 1 ? reply() : this.#turns.run(reply);
       return isLater(isServed) ? await isServed : isServed;
     } catch (error) {
       if (error instanceof StoreFailed) return false;
       throw error;
     } finally {
-      this.#inFlight--;
+      this.#inFlight.end();
     }
   }
 
