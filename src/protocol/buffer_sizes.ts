@@ -50,7 +50,7 @@ export function bufferSizes(memory = 0): BufferSizes {
       most: sized(256 * MB, 24 * MB),
     },
     keptPublishes: sized(64 * MB, 4 * MB),
-    stalled: sized(128 * MB * Math.min(1, 4 * share), 4 * MB),
+    stalled: sized(128 * MB, 16 * MB),
     log: { windowBytes: sized(4 * MB, MB), cacheBytes: sized(4 * MB, MB), applyBytes: sized(8 * MB, MB) },
     deliveries: sized(4 * MB, MB / 2),
     // They must fit beside a full budget, so below 512 MB they shrink faster than the memory.

@@ -12,7 +12,7 @@ import { withoutHeaders } from "../../protocol/messages/message_headers.ts";
 import { AckOffsets } from "../../protocol/messages/publish_request.ts";
 import { type Awaitable, isLater, type Sequence } from "../../protocol/units.ts";
 import { writeVarint } from "../../protocol/bytes/varint.ts";
-import { DELIVERY_BATCH, type Effect, type Machine, type Subscription } from "../../streaming/mod.ts";
+import { DELIVERY_BATCH, type Machine, type Subscription } from "../../streaming/mod.ts";
 import {
   type MessageReader,
   type Outbound,
@@ -23,8 +23,7 @@ import {
 import { SLICE_TIME, yieldAfter } from "../../ports/time_slices.ts";
 import { type Provenance, replyFrom } from "../../protocol/provenance.ts";
 import { byteTextOf } from "../../protocol/bytes/byte_text.ts";
-
-type Deliver = Extract<Effect, { kind: "deliver" }>;
+import { type Deliver, DeliveryBacklog, withoutDone } from "./delivery_backlog.ts";
 
 /** MsgProto field 6 (redelivered) set, and the tag of field 7 (redeliveryCount). */
 const REDELIVERED = [0x30, 0x01, 0x38] as const;
@@ -56,8 +55,8 @@ export class Deliverer {
   #acked = false;
   #hasFreshAcks = false;
   #isLater = false;
-  /** The reads in flight, by subscription, until their messages are sent. */
-  readonly #reading = new Map<Subscription, Promise<void>>();
+  /** For each subscription that has a read in flight. */
+  readonly #backlogs = new Map<Subscription, DeliveryBacklog>();
   /** Effects that wait for the lease. */
   #held: Deliver[] = [];
   /** Sends the held effects, then new messages. It is a single function object, so that it is queued only once. */
@@ -211,17 +210,19 @@ export class Deliverer {
       this.#held.push(effect);
       return this.#resumeLater();
     }
-    const before = this.#reading.get(effect.subscription);
-    const done = before === undefined ? this.#deliverFrom(effect, 0) : before.then(() => this.#deliverFrom(effect, 0));
-    if (isLater(done)) this.#keepOrder(effect, done);
+    const backlog = this.#backlogs.get(effect.subscription);
+    if (backlog !== undefined) return backlog.add(effect);
+    const done = this.#deliverFrom(effect, 0);
+    if (isLater(done)) void this.#keepOrder(effect.subscription, done);
   }
 
   /** Makes later deliveries to the subscription wait for this asynchronous read. */
-  #keepOrder(effect: Deliver, done: Promise<void>): void {
-    const ended = done.then(() => {
-      if (this.#reading.get(effect.subscription) === ended) this.#reading.delete(effect.subscription);
-    });
-    this.#reading.set(effect.subscription, ended);
+  async #keepOrder(subscription: Subscription, done: Promise<void>): Promise<void> {
+    const backlog = new DeliveryBacklog();
+    this.#backlogs.set(subscription, backlog);
+    await done;
+    for (let next; (next = backlog.take()) !== undefined;) await this.#deliverFrom(next, 0);
+    this.#backlogs.delete(subscription);
   }
 
   /** Sends the effect's messages from position `i`. Adjacent sequences are read in one call, up to the read limit. */
@@ -389,16 +390,4 @@ export class Deliverer {
 
 function lineOf(what: string, { clientId, id, channel }: Subscription, sequence: Sequence): string {
   return `[Client:${clientId}] ${what} subid=${id}, subject=${channel.name}, seq=${sequence}`;
-}
-
-/** Removes the messages that were acknowledged or reassigned while the effect was held. */
-function withoutDone(effect: Deliver): Deliver {
-  const { subscription: { pending }, sequences, counts } = effect;
-  const isDue = (_: unknown, i: number) => pending.has(sequences[i]!);
-  if (sequences.every(isDue)) return effect;
-  return {
-    ...effect,
-    sequences: sequences.filter(isDue),
-    ...(counts === undefined ? {} : { counts: counts.filter(isDue) }),
-  };
 }
