@@ -83,3 +83,18 @@ siteTest("open atomic batches take a third of the free memory, and one of them h
   assert.equal(await send("a", 5, 5, commit), 5);
   assert.equal(await send("c", 1, 4, commit), 9);
 });
+
+siteTest("senders that were slow from their first bytes do not take the turn of a fast one", SMALL, async (site) => {
+  const fast = await client(site.leader!);
+  await create(fast, "S");
+  await put(fast, "S.a", "", "x".repeat(500_000));
+  const slow = await Promise.all(Array.from({ length: 40 }, () => site.leader!.nats()));
+  for (const { connection } of slow) await connection.write(new TextEncoder().encode("PUB a 900000\r\n"));
+  for (let i = 0; i < 7; i++) {
+    for (const { connection } of slow) await connection.write(new Uint8Array(10_000));
+    await site.sleep(200);
+  }
+  const begun = site.clock.now();
+  await put(fast, "S.a", "", "x".repeat(500_000));
+  assert.ok(site.clock.now() - begun <= 500, `${site.clock.now() - begun} ms`);
+});

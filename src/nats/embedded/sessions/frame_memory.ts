@@ -29,6 +29,8 @@ export interface FrameHolder extends InputHolder {
   readonly accountName: string;
   /** The bytes received so far. `undefined` while the server does not read the connection. */
   readonly progress: number | undefined;
+  /** When the first part of its frame, which needs no reservation, has arrived. */
+  readonly frameSince?: Millis | undefined;
 }
 
 export interface FrameLimit {
@@ -78,7 +80,7 @@ export class FrameMemory {
       if (bytes === 0) return undefined;
       reservation = {
         ...{ account: holder.accountName, granted: 0, request: undefined },
-        ...{ progress: 0, idleChecks: 0, since: this.#clock.now(), isSlow: false },
+        ...{ progress: 0, idleChecks: 0, since: holder.frameSince ?? this.#clock.now(), isSlow: false },
       };
       this.#reservations.set(holder, reservation);
     }
@@ -108,6 +110,7 @@ export class FrameMemory {
   #enqueue(reservation: Reservation, bytes: number): void {
     this.#count(reservation, -1);
     reservation.since = this.#clock.now() - reservation.since;
+    reservation.isSlow ||= reservation.since >= SLOW_AFTER;
     reservation.request = { ...Promise.withResolvers<void>(), bytes };
     if (reservation.granted > 0) this.#queue.unshift(reservation);
     else this.#queue.push(reservation);

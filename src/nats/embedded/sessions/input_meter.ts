@@ -3,6 +3,7 @@
  * towards the limit of all logins, and afterwards a large frame needs a reservation.
  */
 import type { Connection } from "../../../ports/network.ts";
+import type { Millis } from "../../../protocol/units.ts";
 import type { FrameHolder, FrameMemory } from "./frame_memory.ts";
 import type { InputBuffers } from "./input_buffers.ts";
 
@@ -26,6 +27,7 @@ export interface MeteredSession {
 export class InputMeter implements FrameHolder {
   /** Whether a read from the connection is in flight. */
   isReading = false;
+  frameSince: Millis | undefined = undefined;
   readonly #session: MeteredSession;
   readonly #limits: InputLimits;
   #phase: "login" | "frames" | "unlimited" = "unlimited";

@@ -218,6 +218,8 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
           await uncrowded(this.congested, clock, limits.maxPending);
         }
         if (meter.isBeforeLogin && !this.isUnauthenticated) meter.endLogin(this.#buffers.isReserved);
+        if (used > 0) meter.frameSince = undefined;
+        if (used < buffer.filled) meter.frameSince ??= clock.now();
         const wanted = meter.mayAnticipate(this.frameLength)
           ? this.frameLength
           : buffer.nextStep(used, this.frameLength);
