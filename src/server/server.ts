@@ -142,6 +142,10 @@ export class StreamingServer {
 
   /** Joins the cluster, if any, and starts to serve. Resolves when this server follows or leads. */
   async start(): Promise<void> {
+    // Far more streams or consumers than the budget admits may end the process before its first maintenance.
+    this.#parts.memory.count(0);
+    this.#reportShortage();
+    this.#parts.memory.invalidate();
     this.#deps.store.reserve?.restore();
     await this.#storeTime();
     this.#maintainLater();
@@ -316,12 +320,17 @@ export class StreamingServer {
     const { memory } = this.#parts;
     memory.maintain();
     void recordBudgets(this.journal, this.machine.state, memory.budget);
+    this.#reportShortage();
+    if (memory.isShort && this.journal.mayServe) void forgetExpiredIds(this.journal, this.machine.state, this.#time);
+  }
+
+  #reportShortage(): void {
+    const { memory } = this.#parts;
     const wasShort = this.#isShortOfMemory;
     this.#isShortOfMemory = memory.budget.isShort;
     if (this.#isShortOfMemory && !wasShort) {
       this.#parts.refusals.error(() => `${shortageText(memory.budget, this.machine.state)}. ${SHORTAGE_REMEDY}`);
     }
-    if (memory.isShort && this.journal.mayServe) void forgetExpiredIds(this.journal, this.machine.state, this.#time);
   }
 
   #maintainLater(): void {

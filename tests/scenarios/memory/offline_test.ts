@@ -91,3 +91,12 @@ for (const removal of ["PURGE", "DELETE"]) {
     assert.equal(await storage(), (await nats.api("STREAM.INFO.Z")).state.bytes);
   });
 }
+
+siteTest("a start names too many consumers before it serves them", LARGE, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "S");
+  for (let i = 0; i < 100; i++) await addConsumer(nats, "S", `c${i}`, { metadata: { a: "x".repeat(120_000) } });
+  await restartWith(site, SMALL);
+  const lines = site.leader!.log.lines.filter((line) => /used up.*consumers|Streaming Server is ready/.test(line));
+  assert.deepEqual(lines.map((line) => line.includes("used up")), [true, false]);
+});
