@@ -9,6 +9,7 @@ export class CopyMemory {
   /** The bytes of each copy that holds any. */
   readonly #held = new Map<object, number>();
   #total = 0;
+  #lastCommit: Promise<unknown> = Promise.resolve();
 
   constructor(limit: () => number) {
     this.#limit = limit;
@@ -25,6 +26,12 @@ export class CopyMemory {
     if (this.#total + bytes <= limit) return true;
     const own = this.#held.get(copy);
     return this.#total <= 2 * limit && (own === undefined || own + bytes <= limit / this.#held.size);
+  }
+
+  /** A commit copies its messages twice, so from half of the limit, commits run one after the other. */
+  inTurn<T>(commit: () => Promise<T>): Promise<T> {
+    if (this.#total <= this.#limit() / 2) return commit();
+    return this.#lastCommit = this.#lastCommit.then(commit, commit);
   }
 
   /** Records what the copy holds now. */

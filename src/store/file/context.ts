@@ -7,6 +7,7 @@ import type { Random } from "../../ports/random.ts";
 import type { BlockPool } from "./block_pool.ts";
 import type { KnownChannel } from "./inventory.ts";
 import type { Checksum } from "./format/mod.ts";
+import type { TailBudget } from "./tail_budget.ts";
 import type { ReadCacheBudget } from "./read_cache_budget.ts";
 import type { ExpiredUpTo } from "../../protocol/elapsed_time.ts";
 import type { DiskBudget } from "../../protocol/disk_budget.ts";
@@ -35,8 +36,7 @@ export interface FileContext {
   readonly wal: WriteAheadLog | undefined;
   readonly cacheBudget: ReadCacheBudget;
   readonly blockPool: BlockPool;
-  /** The bytes of written messages that the tails of all channels may still keep for readers. */
-  readonly tailBudget: { free: number };
+  readonly tailBudget: TailBudget;
   readonly budget: DiskBudget;
   /** The message logs with appends that are not flushed. */
   readonly unflushed: Set<{ readonly unflushed: Offset; readonly makesFiles: boolean }>;

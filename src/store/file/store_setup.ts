@@ -8,6 +8,7 @@ import { type FileContext, type FileStorePorts, join } from "./context.ts";
 import { Directories, DiskWriter, OpenFiles } from "./disk/mod.ts";
 import type { FileStoreOptions } from "./file_store_options.ts";
 import { Checksum } from "./format/mod.ts";
+import { TailBudget } from "./tail_budget.ts";
 import { ReadCacheBudget } from "./read_cache_budget.ts";
 import { guardedFiles, WriteAheadLog } from "./wal/mod.ts";
 
@@ -41,7 +42,7 @@ export function createContext(all: FileStoreOptions, given: FileStorePorts): Fil
     writer,
     wal,
     cacheBudget: new ReadCacheBudget(all.readCacheBytes),
-    tailBudget: { free: 2 * all.readCacheBytes },
+    tailBudget: new TailBudget(all.readCacheBytes + Math.min(all.readCacheBytes, MIN_POOL_BYTES)),
     blockPool: new BlockPool(Math.max(MIN_POOL_BYTES, all.readCacheBytes / 16)),
     budget,
     unflushed: new Set(),

@@ -41,7 +41,7 @@ import { identityMismatch, identityOf } from "../mirror/stream_identity.ts";
 import { historyOf } from "../mirror/origin_history.ts";
 import { refusalOfReplicatedConsumer } from "../limits/replicated_assets.ts";
 import { sharedGroups } from "./shared_groups.ts";
-import { apiTime, readStored } from "../read/stored_copy.ts";
+import { apiTime, readHead } from "../read/stored_copy.ts";
 import { messagesOf, onStream, type StreamDependencies } from "./streams.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
 import { runInSlices } from "../../../ports/time_slices.ts";
@@ -139,7 +139,7 @@ async function withHistory(
 ): Promise<ApiReply> {
   const { created, config, contents } = channel.stream;
   const first = contents.first || channel.last + 1;
-  const oldest = await readStored(deps, channel, first, channel.last);
+  const oldest = await readHead(deps, channel, first, channel.last);
   const found = historyOf({
     created,
     isMirror: config.mirror !== undefined,
@@ -150,7 +150,7 @@ async function withHistory(
   });
   // The message can arrive during the read, and the end that is reported must not include it then.
   const { last } = channel;
-  const previous = start > 1 ? await readStored(deps, channel, start - 1) : undefined;
+  const previous = start > 1 ? await readHead(deps, channel, start - 1) : undefined;
   const reply = await create();
   if (reply === undefined || isApiError(reply)) return reply;
   const history = {

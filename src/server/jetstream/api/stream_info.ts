@@ -7,7 +7,7 @@ import type { Nanos } from "../../../protocol/units.ts";
 import type { Channel, StreamChannel } from "../../../streaming/mod.ts";
 import { contentsOf } from "../read/contents.ts";
 import { sharedGroups } from "./shared_groups.ts";
-import { apiTime, type MessageStores, readStored } from "../read/stored_copy.ts";
+import { apiTime, type MessageStores, readHead } from "../read/stored_copy.ts";
 
 /** The optional parts of stream info. */
 export interface InfoDetails {
@@ -42,7 +42,7 @@ export async function streamInfo(
   // The stream changes during the reads below.
   const [last, lastAt] = [channel.last, lastTime(channel)];
   const deleted = gone > 0 && details.deleted === true ? channel.stream.contents.gaps(first, last, DELETED_MAX) : [];
-  const oldest = count === 0 ? undefined : await readStored(stores, channel, first, last);
+  const oldest = count === 0 ? undefined : await readHead(stores, channel, first, last);
   const listed = details.subjects === undefined ? 0 : Math.min(subjects, SUBJECTS_MAX);
   for (let turn; listed > 0 && (turn = stores.memory?.budget.waitForOutput(listed * ENTRY_MEMORY));) await turn;
   const list = details.subjects === undefined ? undefined : listSubjects(channel, details);

@@ -155,6 +155,7 @@ export class MirrorWriter implements MessageSink {
   }
 
   admits(message: OriginMessage): boolean {
+    if (message.payload.length >= LARGE_COMMIT) this.#deps.memory?.budget.reclaim();
     return this.#deps.memory?.budget.copies.admits(this, memoryOf([message])) ?? true;
   }
 
@@ -318,20 +319,14 @@ export class MirrorWriter implements MessageSink {
   }
 
   async #write(): Promise<void> {
-    const { clock, machine, writes } = this.#deps;
+    const { clock, memory } = this.#deps;
     const pauses = new Pauses(clock);
     let retryAfter = RETRY_FIRST;
-    while (!this.#isStopped && this.#queue.length > 0) {
-      const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
-      if (channel === undefined || stream === undefined) break;
-      const { operations, oversized } = this.#nextBatch(stream);
-      if (operations.length === 0) {
-        this.#rejectOversized(required(oversized, "the reason for an empty batch"));
-        continue;
-      }
+    while (!this.#isStopped && this.#queue.length > 0 && this.#stream !== undefined) {
       const before = this.position;
-      this.#refusal = await writes.run((write) => this.#commit(channel, operations, write));
-      this.#advance();
+      const writeNext = () => this.#writeNext();
+      const isLarge = memory !== undefined && this.#queueBytes >= LARGE_COMMIT;
+      if (!await (isLarge ? memory.budget.copies.inTurn(writeNext) : writeNext())) continue;
       if (this.position > before) retryAfter = RETRY_FIRST;
       else if (!this.#isStopped) {
         if (this.#queue.length > 1 && this.#deps.memory?.budget.copies.isShort === true) this.#dropAfter(1);
@@ -344,6 +339,21 @@ export class MirrorWriter implements MessageSink {
     // What is left belongs to a stopped writer or a deleted stream.
     this.#deps.memory?.budget.copies.set(this, 0);
     this.#isWriting = false;
+  }
+
+  /** Returns whether it has tried a commit. */
+  async #writeNext(): Promise<boolean> {
+    const { machine, writes } = this.#deps;
+    const [channel, stream] = [machine.state.channels.get(this.#channel), this.#stream];
+    if (this.#isStopped || this.#queue.length === 0 || channel === undefined || stream === undefined) return false;
+    const { operations, oversized } = this.#nextBatch(stream);
+    if (operations.length === 0) {
+      this.#rejectOversized(required(oversized, "the reason for an empty batch"));
+      return false;
+    }
+    this.#refusal = await writes.run((write) => this.#commit(channel, operations, write));
+    this.#advance();
+    return true;
   }
 
   #count(bytes: number): void {

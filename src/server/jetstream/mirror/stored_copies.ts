@@ -48,7 +48,7 @@ async function read(
   const pauses = new Pauses(deps.clock);
   for (const sequence of wanted) {
     const copy = await useStored(deps, channel, sequence, sequence, (_sequence, buffer, start, end) => {
-      const timestamp = microsFromNanos(copyOf(sequence, buffer, start, end).time);
+      const timestamp = microsFromNanos(copyOf(sequence, buffer, start, end, false).time);
       return { ...describe(channel, origin, buffer, start, end), timestamp };
     });
     if (copy !== undefined) found.set(sequence, copy);

@@ -12,7 +12,7 @@ import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../.
 import { hasDormantTtls, indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
 import { commit } from "../../publish/mod.ts";
 import { AgingAgenda, firstYounger, type Timers } from "../../replica/mod.ts";
-import { readStored } from "../read/stored_copy.ts";
+import { readHead } from "../read/stored_copy.ts";
 import type { StreamDependencies } from "../api/streams.ts";
 import { endedTtls, endedTtlsAhead, mayEndWithin } from "./ended_ttls.ts";
 import { isLoading } from "../../../protocol/operations/load_operations.ts";
@@ -128,7 +128,7 @@ export class MessageExpirer {
     const messages = this.#deps.recorder.channels.get(name)?.messages;
     if (index?.isComplete !== true || messages === undefined) return [];
     const { clock } = this.#deps;
-    const headersOf = async (sequence: Sequence) => (await readStored(this.#deps, channel, sequence))?.headers;
+    const headersOf = async (sequence: Sequence) => (await readHead(this.#deps, channel, sequence))?.headers;
     const ahead = await endedTtlsAhead(index.ending, messages, clock.agesIn(channel), AT_ONCE, headersOf);
     const others = await endedTtls(index.ending, messages, clock.agesIn(channel), AT_ONCE - ahead.length);
     const due = ahead.length === 0 ? others : [...new Set([...ahead, ...others])].sort((a, b) => a - b);
@@ -174,7 +174,7 @@ export class MessageExpirer {
         continue;
       }
       const last = sequences.at(-1)!;
-      const stored = await readStored(this.#deps, channel, last);
+      const stored = await readHead(this.#deps, channel, last);
       if (stored === undefined || isEnd(new TextDecoder().decode(stored.headers))) continue;
       const headers = encoder.encode(
         `NATS/1.0\r\n${MARKER}\r\nNats-TTL: ${Math.round(ttl / SECOND)}s\r\nNats-Rollup: sub\r\n` +

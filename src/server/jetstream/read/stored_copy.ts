@@ -43,6 +43,22 @@ export function readStored(
   return useStored(stores, channel, from, to, copyOf);
 }
 
+/** As {@link readStored}, without the data. */
+export function readHead(
+  stores: MessageStores,
+  channel: Channel,
+  from: Sequence,
+  to: Sequence = from,
+): Awaitable<Omit<StoredCopy, "data"> | undefined> {
+  return useStored(
+    stores,
+    channel,
+    from,
+    to,
+    (sequence, buffer, start, end) => copyOf(sequence, buffer, start, end, false),
+  );
+}
+
 /** Makes a result of the stored message `buffer[start, end)`, which is valid only during the call. */
 export type StoredUse<T> = (sequence: Sequence, buffer: Uint8Array, start: Offset, end: Offset) => NonNullable<T>;
 
@@ -71,7 +87,7 @@ export function useStored<T>(
   return found;
 }
 
-export function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number): StoredCopy {
+export function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, end: number, hasData = true): StoredCopy {
   parts.find(buffer, start, end);
   varints.reset(buffer, parts.timeStart, end);
   return {
@@ -79,7 +95,7 @@ export function copyOf(sequence: Sequence, buffer: Uint8Array, start: number, en
     subject: decodeText(buffer, parts.subjectStart, parts.subjectEnd),
     time: parts.timeStart === 0 ? 0n : varints.readInt64(),
     headers: parts.headersEnd > parts.headersStart ? buffer.slice(parts.headersStart, parts.headersEnd) : NONE,
-    data: buffer.slice(parts.dataStart, parts.dataEnd),
+    data: hasData ? buffer.slice(parts.dataStart, parts.dataEnd) : NONE,
   };
 }
 

@@ -82,7 +82,10 @@ export class LogFlusher implements Flushable {
   }
 
   flush(): Awaitable<void> {
-    return (this.#delayed ?? this.queue).flush();
+    if (this.#delayed === undefined) return this.queue.flush();
+    const { tail, context: { tailBudget } } = this.#log;
+    tail.count();
+    return tailBudget.mayDefer ? this.#delayed.flush() : this.#delayed.flushNow();
   }
 
   /** As {@link flush}, without lag. */

@@ -185,7 +185,18 @@ Deno.test("the tails of all channels share one budget, and so do their cached in
   for (const log of logs) log.evictBefore(2);
   assert.ok(context.cacheBudget.bytes >= 32_000 && context.cacheBudget.bytes <= 100_000);
   for (const log of logs) log.release();
-  assert.deepEqual([context.tailBudget.free, context.cacheBudget.bytes], [200_000, 0]);
+  assert.deepEqual([context.tailBudget.bytes, context.cacheBudget.bytes], [0, 0]);
+});
+
+Deno.test("flushes are deferred only while the tails of all channels fit their budget", async () => {
+  const { place, context } = fixture({ readCacheBytes: 100_000, flushLag: 1_000 });
+  for (let i = 0; i < 20; i++) {
+    place.files.makeDirectory(`/data/c${i}`);
+    const log = new FileMessageLog("foo", `/data/c${i}`, UNLIMITED, context);
+    put(log, "foo", 1, "x".repeat(500_000));
+    await log.flush();
+  }
+  assert.equal(context.unflushed.size, 12);
 });
 
 Deno.test("the read-ahead grows for a sequential reader and shrinks for a random one, within four blocks", async () => {

@@ -13,6 +13,7 @@ import {
   visitBlock,
   WORDS,
 } from "../../memory/mod.ts";
+import type { TailBudget } from "../tail_budget.ts";
 import type { BlockPool } from "../block_pool.ts";
 import { type Checksum, HEADER_SIZE, sealEntry, writeHeader } from "../format/mod.ts";
 import { type Extent, type Slice, SliceBlock } from "./slice.ts";
@@ -35,7 +36,7 @@ export class Tail {
   readonly #stamp = new MsgStamp();
   readonly #checksum: Checksum;
   readonly #pool: BlockPool;
-  readonly #budget: { free: number };
+  readonly #budget: TailBudget;
   /** What this tail has taken from the budget. */
   #counted = 0;
   /** Bytes of records that are not in a data file. */
@@ -44,7 +45,7 @@ export class Tail {
   isUsed = false;
   #idleSince: Millis = -Infinity;
 
-  constructor(checksum: Checksum, pool: BlockPool, budget: { free: number }) {
+  constructor(checksum: Checksum, pool: BlockPool, budget: TailBudget) {
     this.#budget = budget;
     this.#pool = pool;
     this.#checksum = checksum;
@@ -215,14 +216,15 @@ export class Tail {
       dropped++;
     }
     if (dropped > 0) blocks.splice(0, dropped);
-    this.#count();
-    if (!all && this.#budget.free < 0) this.trim(true);
+    this.count();
+    if (!all && !this.#budget.mayKeep) this.trim(true);
   }
 
-  #count(): void {
+  /** Brings the budget up to date. */
+  count(): void {
     let bytes = 0;
     for (const { data, entries } of this.#blocks) bytes += data.length + entries.byteLength;
-    this.#budget.free += this.#counted - bytes;
+    this.#budget.bytes += bytes - this.#counted;
     this.#counted = bytes;
   }
 
@@ -236,6 +238,6 @@ export class Tail {
   clear(): void {
     this.#blocks.length = 0;
     this.unwritten = 0;
-    this.#count();
+    this.count();
   }
 }
