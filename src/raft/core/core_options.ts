@@ -38,7 +38,7 @@ export interface RaftLimits {
   readonly uncommittedBytes: number;
   /** Limits the entries that were released for application and are not yet applied. */
   readonly applyBytes: number;
-  /** Limits the cache of recent entries. Entries that are not yet durable or applied stay cached regardless. */
+  /** Limits the cache of recent entries. A follower may exceed it by two batches to apply, and by uncommitted entries. */
   readonly cacheBytes: number;
   /** The entries retained after a snapshot for slightly lagging followers: option `trailing_logs`. */
   readonly trailingEntries: number;

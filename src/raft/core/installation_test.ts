@@ -108,6 +108,16 @@ Deno.test("no more entries are released once the limit is being applied, and the
   assert.equal(small.raft.status().cachedBytes, 64);
 });
 
+Deno.test("a follower that applies slowly evicts committed entries, and reads them back", () => {
+  const a = new PlayedNode("abc", limits({ cacheBytes: 64, applyBytes: 32 }));
+  a.appliesAtOnce = false;
+  append(a, 50, 50).hear("b", "heartbeat", { commit: 50, commitTerm: 1 });
+  assert.equal(a.raft.status().cachedBytes, 128);
+  a.raft.applied(4);
+  a.perform();
+  assert.deepEqual(a.fetches.map(({ from, to }) => [from, to]), [[5, 46]]);
+});
+
 Deno.test("a follower reports its disk and its room to the leader", () => {
   const a = new PlayedNode();
   const room = { bytes: 1, margin: 2, index: 3 };

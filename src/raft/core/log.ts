@@ -190,9 +190,10 @@ export class RaftLog {
     for (const write of this.#writes) write.last = snapshot.index;
   }
 
-  /** Shrinks the cache to `bytes` by dropping entries that are durable and released for application. */
-  shrinkCache(bytes: number): void {
-    const droppable = Math.min(this.durable, this.handedOut);
+  /** Shrinks the cache to `bytes` by dropping durable entries: those released for application, or up to `through`. */
+  shrinkCache(bytes: number, through: number = this.handedOut): void {
+    assert(through <= this.commit, "an uncommitted entry stays cached");
+    const droppable = Math.min(this.durable, through);
     while (this.cache.bytes > bytes && this.cache.first <= droppable) this.cache.dropThrough(this.cache.first);
   }
 

@@ -367,10 +367,12 @@ export class Raft {
 
   /** Returns the work that {@link hasReady} has found. Inputs since then may be left for the next one. */
   takeReady(): Ready {
-    const { log, outbox, limits } = this.#state;
+    const { log, outbox, limits, role } = this.#state;
     const committed = this.#applyQueue.handOut();
     const ready = outbox.take(log, committed);
     log.shrinkCache(limits.cacheBytes);
+    // A leader's proposers wait for its state machine, but nobody waits for a follower's.
+    if (role.name !== "leader") log.shrinkCache(limits.cacheBytes + 2 * limits.applyBytes, log.commit);
     return ready;
   }
 
