@@ -15,6 +15,8 @@ const timeBytes = new Uint8Array(API_TIME_BYTES);
 /** The date that was written last. Formatting one is slow. */
 let day = { start: 0n, text: "1970-01-01T" };
 
+/** Many requests in one turn may each read such a message, which is garbage at once. */
+const LARGE_MESSAGE = 256 * 1024;
 const NONE = new Uint8Array(0);
 const parts = new MessageParts();
 const varints = new VarintReader();
@@ -23,6 +25,7 @@ const varints = new VarintReader();
 export interface MessageStores {
   readonly reader: MessageReader;
   readonly recorder: Recorder;
+  readonly memory?: { readonly budget: { reclaim(): void } } | undefined;
 }
 
 export interface StoredCopy {
@@ -78,6 +81,7 @@ export function useStored<T>(
   for (let at = Math.max(from, messages.first, 1); at <= last && found === undefined;) {
     const next = stores.reader.read(name, at, last, 1, (sequence, buffer, start, end) => {
       if (stream !== undefined && !stream.contents.retains(sequence)) return true;
+      if (end - start >= LARGE_MESSAGE) stores.memory?.budget.reclaim();
       found ??= use(sequence, buffer, start, end);
       return false;
     });
