@@ -1,6 +1,7 @@
 /** Loads in which many clients act at once. Each throws if a client is refused or closed, and ends when all have their messages. */
 import { Buffer } from "node:buffer";
 import { generate, type Packet, parser } from "mqtt-packet";
+import { sleep } from "../growth/usage.ts";
 import type { Site } from "./site.ts";
 
 const MESSAGES = 500, PAYLOAD = "x".repeat(100), TIMEOUT = { timeout: 60_000 };
@@ -96,7 +97,10 @@ export const BURSTS: Readonly<Record<string, (site: Site) => Promise<unknown>>> 
     const clients = await connected(site, (node) => site.client(node));
     await Promise.all(clients.flatMap((client) =>
       range(100).map(async (i) => {
-        const { headers } = await client.request(`$JS.API.DIRECT.GET.S.S.${i}`, "", TIMEOUT);
+        const get = async () => (await client.request(`$JS.API.DIRECT.GET.S.S.${i}`, "", TIMEOUT)).headers;
+        let headers = await get();
+        // A leader cannot slow down the clients of other nodes, so those must repeat a refused get.
+        while (site.deployment.nodes > 1 && headers?.code === 429) headers = await sleep(1_000).then(get);
         if (headers?.hasError) throw new Error(`a get is refused: ${headers.status}`);
       })
     ));
