@@ -9,7 +9,6 @@ export class CopyMemory {
   /** The bytes of each copy that holds any. */
   readonly #held = new Map<object, number>();
   #total = 0;
-  #lastCommit: Promise<unknown> = Promise.resolve();
 
   constructor(limit: () => number) {
     this.#limit = limit;
@@ -28,10 +27,9 @@ export class CopyMemory {
     return this.#total <= 2 * limit && (own === undefined || own + bytes <= limit / this.#held.size);
   }
 
-  /** A commit copies its messages twice, so from half of the limit, commits run one after the other. */
-  inTurn<T>(commit: () => Promise<T>): Promise<T> {
-    if (this.#total <= this.#limit() / 2) return commit();
-    return this.#lastCommit = this.#lastCommit.then(commit, commit);
+  /** A commit copies its messages twice, so commits overlap only up to half of the limit. */
+  get mayOverlapCommits(): boolean {
+    return this.#total <= this.#limit() / 2;
   }
 
   /** Records what the copy holds now. */

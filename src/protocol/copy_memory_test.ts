@@ -38,19 +38,3 @@ Deno.test("any number of copies hold at most twice the limit and one message", (
     { seed: 1 },
   );
 });
-
-Deno.test("commits overlap only up to half of the limit, and a failed one stops no other", async () => {
-  for (const [held, expected] of [[5, "(())"], [6, "()()"]] as const) {
-    const memory = new CopyMemory(() => 10);
-    memory.set({}, held);
-    let order = "";
-    const commit = async () => {
-      order += "(";
-      await null;
-      order += ")";
-      throw new Error("refused");
-    };
-    await Promise.allSettled([memory.inTurn(commit), memory.inTurn(commit)]);
-    assert.equal(order, expected);
-  }
-});

@@ -17,7 +17,6 @@ import {
   sourceKey,
   type StreamSource,
 } from "../../../protocol/jetstream/mod.ts";
-import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import type { CopyDoubts } from "../../../protocol/monitoring/diagnosis.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Publish } from "../../../protocol/operations/operations.ts";
@@ -44,6 +43,7 @@ import { MirrorReader, type ReadOrigin } from "./mirror_reader.ts";
 import type { ConsumerIdentity } from "./origin_client.ts";
 import { resumedOrigin } from "./source_positions.ts";
 import type { StoredCopies } from "./copy_evidence.ts";
+import { inTurn } from "./commit_turns.ts";
 import { findCopies } from "./stored_copies.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
@@ -81,7 +81,6 @@ export interface WriterDependencies extends MessageStores {
   readonly log: Log;
   /** This server's JetStream domain; empty if it has none. */
   readonly domain: string;
-  readonly memory?: { readonly budget: Pick<MemoryBudget, "copies" | "reclaim"> } | undefined;
 }
 
 export class MirrorWriter implements MessageSink {
@@ -326,7 +325,7 @@ export class MirrorWriter implements MessageSink {
       const before = this.position;
       const writeNext = () => this.#writeNext();
       const isLarge = memory !== undefined && this.#queueBytes >= LARGE_COMMIT;
-      if (!await (isLarge ? memory.budget.copies.inTurn(writeNext) : writeNext())) continue;
+      if (!await (isLarge ? inTurn(memory.budget.copies, writeNext) : writeNext())) continue;
       if (this.position > before) retryAfter = RETRY_FIRST;
       else if (!this.#isStopped) {
         if (this.#queue.length > 1 && this.#deps.memory?.budget.copies.isShort === true) this.#dropAfter(1);

@@ -15,7 +15,6 @@ import { useStored } from "./stored_copy.ts";
 import { findStream, type StreamDependencies } from "../api/streams.ts";
 import type { GetRequest } from "./wanted_message.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
-import type { MemoryAdmission } from "../../memory/mod.ts";
 import { RequestsInFlight } from "../api/requests_in_flight.ts";
 
 export class FollowerGets {
@@ -24,7 +23,7 @@ export class FollowerGets {
   /** Further gets are left to the leader, which has its own limit. */
   readonly #inFlight: RequestsInFlight;
 
-  constructor(deps: StreamDependencies & { readonly memory?: MemoryAdmission | undefined }) {
+  constructor(deps: StreamDependencies) {
     this.#inFlight = new RequestsInFlight(deps.memory?.budget);
     this.#deps = deps;
     this.#turns = new TurnQueue(deps.clock, GETS_PER_TURN);

@@ -1,4 +1,5 @@
 /** Reads single messages from the store. */
+import type { MemoryAdmission } from "../../memory/mod.ts";
 import { latin1, writeDigits } from "../../../protocol/bytes/bytes.ts";
 import { MessageParts } from "../../../protocol/messages/message_headers.ts";
 import { decodeText, encodeText } from "../../../protocol/bytes/text.ts";
@@ -25,7 +26,7 @@ const varints = new VarintReader();
 export interface MessageStores {
   readonly reader: MessageReader;
   readonly recorder: Recorder;
-  readonly memory?: { readonly budget: { reclaim(): void } } | undefined;
+  readonly memory?: MemoryAdmission | undefined;
 }
 
 export interface StoredCopy {
