@@ -28,7 +28,7 @@ const serverLayers = [
   ["publish", "memory", "replica"],
   ["stan", "publish", "replica"],
   ["failover", "stan", "publish", "replica"],
-  ["admin", "stan", "publish", "replica"],
+  ["admin", "stan", "publish", "memory", "replica"],
   ["jetstream", "failover", "stan", "publish", "memory", "replica"],
   ["mqtt", "jetstream", "publish", "memory", "replica"],
   ["modes"],

@@ -31,6 +31,7 @@ import { accountOfChannel } from "../protocol/jetstream/account_channels.ts";
 import { STREAM_CHANNEL_PREFIX } from "../protocol/jetstream/core.ts";
 import { required } from "../protocol/assert.ts";
 
+const IMPORTING: readonly ImportDecision[] = ["first start", "resumed", "asked"];
 const SOURCE = "import";
 const ASK = "To import them, start with -js_import on; -js_import off ends this warning";
 
@@ -68,6 +69,12 @@ export class ImportHost {
     return this.#source !== undefined && this.#decision === "first start" ? { natsImport: PENDING } : {};
   }
 
+  /** Whether a start on a store with this record imports. */
+  isDue(info: RecoveredState["info"]): boolean {
+    return this.#root !== undefined && IMPORTING.includes(decideImport(this.#options.nats.jetstreamImport, info)) &&
+      isNatsServerStore(this.#system.files, this.#root);
+  }
+
   /** Verifies the old directory, before the store is changed. Rejects with StartFailed. */
   async prepare(nats: Nats, recovered: RecoveredState | undefined): Promise<void> {
     const root = this.#root;
@@ -76,7 +83,7 @@ export class ImportHost {
     const { account } = nats;
     if (root === undefined || account === undefined) return this.#finished.resolve();
     const decision = this.#decision = decideImport(this.#options.nats.jetstreamImport, recovered?.info);
-    const imports = decision === "first start" || decision === "resumed" || decision === "asked";
+    const imports = IMPORTING.includes(decision);
     await this.#failingStart(async () => {
       if (imports) checkReadable(this.#system.files, root);
       if (imports && isNatsServerStore(this.#system.files, root)) await this.#verify(root, key);

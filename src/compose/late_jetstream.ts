@@ -14,7 +14,8 @@ export function refusalOfLateJetStream(
   server: StreamingServer | undefined,
   files: Files,
 ): string | undefined {
-  if (server === undefined || before.ftGroup !== "") return "this server belongs to a fault tolerance group";
+  if (before.ftGroup !== "") return "this server belongs to a fault tolerance group";
+  if (server === undefined) return "the store is offline";
   if (after.nats.jetstreamDomain !== jetstreamDomain) return "it has a new domain";
   // The old key is erased, so the store could not be opened again if the new one were wrong.
   if (before.encrypt) return "the store is encrypted";

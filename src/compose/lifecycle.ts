@@ -3,7 +3,7 @@ import type { DeclaredStream } from "../protocol/declared_streams.ts";
 import type { Options } from "../config/mod.ts";
 import type { Store } from "../ports/store.ts";
 import type { Nanos } from "../protocol/units.ts";
-import type { FaultTolerance, StreamingServer } from "../server/mod.ts";
+import type { FaultTolerance, OfflineStore, StreamingServer } from "../server/mod.ts";
 import type { Nats } from "./registry.ts";
 
 export class Lifecycle {
@@ -14,6 +14,8 @@ export class Lifecycle {
   store: Store | undefined;
   nats: Nats | undefined;
   server: StreamingServer | undefined;
+  /** Set while the recovery waits, because the store may not fit into the memory. */
+  offline: OfflineStore | undefined;
   /** Set in a fault tolerance group. */
   ft: FaultTolerance | undefined;
   /** What the import of a nats-server's directory is doing, while clients wait for it. */
@@ -41,7 +43,8 @@ export class Lifecycle {
 
   /** Resolves when the pages have their data, or never will. */
   get readable(): Promise<void> | undefined {
-    return this.server !== undefined || this.isStandby || this.hasFailed ? undefined : this.#opened.promise;
+    const isSettled = (this.server ?? this.offline) !== undefined || this.isStandby || this.hasFailed;
+    return isSettled ? undefined : this.#opened.promise;
   }
 
   /** Whether another server of the fault tolerance group has the store. */

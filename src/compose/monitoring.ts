@@ -16,6 +16,7 @@ import {
   type Sampled,
   STARTING,
   StartupProblems,
+  STORE_OFFLINE,
 } from "../server/mod.ts";
 import type { PausablePart } from "../disk_stall/mod.ts";
 import { emptyState } from "../streaming/mod.ts";
@@ -25,6 +26,8 @@ import type { Lifecycle } from "./lifecycle.ts";
 import type { Host } from "./running_server.ts";
 
 const NOT_FRESH = "this node does not lead the cluster, or cannot reach a majority: ask the leader";
+/** The other pages would show an offline store as empty. */
+const OFFLINE_PAGES = new Set(["/streaming/healthz", "/streaming/statusz"]);
 const NO_TRAFFIC = { inMessages: 0, inBytes: 0, outMessages: 0, outBytes: 0 };
 
 /** An entry of `/connz`. */
@@ -60,11 +63,12 @@ export class Monitoring {
     const reports = loadReports();
     if (isLater(reports)) return reports.then(() => this.page(path, query, address));
     const { errorPage, statusFile } = reports;
-    const { server, readable } = this.#lifecycle;
+    const { server, readable, offline } = this.#lifecycle;
     if (path === "/metrics") return this.#metrics(reports, query, address);
     if (path === "/") return statusFile(path, this.#natsIndex());
     if (path !== "/streaming" && !path.startsWith("/streaming/")) return this.#natsPageAt(path, query);
     if (/^\/streaming\/status[._]/.test(path)) return statusFile(path);
+    if (offline !== undefined && !OFFLINE_PAGES.has(path)) return errorPage(503, STORE_OFFLINE);
     const needsConsistency = query.get("consistent") === "1";
     if (needsConsistency && this.#part?.isStalled) return errorPage(503, NOT_FRESH);
     const confirm = needsConsistency ? server?.journal.confirm?.() : undefined;
@@ -127,6 +131,7 @@ export class Monitoring {
   natsPage(below: string, query: URLSearchParams, path = this.#base + below): Awaitable<Page | undefined> {
     const { streaming } = this.#options;
     if (below === "/healthz") return this.#healthz(path, query);
+    if (below === "/jsz" && this.#lifecycle.offline !== undefined) return unavailable(STORE_OFFLINE, query);
     const folder = streaming.store === "FILE" ? streaming.dir : "";
     return natsPage(path, below, query, {
       nats: this.#lifecycle.nats,
@@ -142,7 +147,8 @@ export class Monitoring {
     const page = nats?.page(path, query);
     if (page?.status !== 200) return page;
     const isLiveness = query.get("live") === "1";
-    if (server === undefined) return isLiveness || this.#lifecycle.isStandby ? page : unavailable(STARTING, query);
+    const reason = this.#lifecycle.offline === undefined ? STARTING : STORE_OFFLINE;
+    if (server === undefined) return isLiveness || this.#lifecycle.isStandby ? page : unavailable(reason, query);
     const health = isLiveness ? page : this.#healthPage(query);
     return health.status === 200 ? assetHealthPage(query, server.jetstream) ?? health : health;
   }
@@ -220,7 +226,7 @@ export class Monitoring {
     const cluster = isClustered ? server.journal.describe?.() : undefined;
     return {
       // A standby has not read the store, so it does not know the store's cluster id.
-      clusterId: server === undefined ? "" : streaming.clusterId,
+      clusterId: (server ?? this.#lifecycle.offline) === undefined ? "" : streaming.clusterId,
       name: this.#options.nats.cluster.name || (isClustered ? "" : this.#options.nats.serverName),
       systemAccount: this.#options.nats.systemAccount || "$SYS",
       serverId,
@@ -245,7 +251,7 @@ export class Monitoring {
       streaming: server?.machine.state ?? emptyState(),
       stores: server?.recorder.channels ?? new Map(),
       losses: server?.losses ?? [],
-      problems: server?.health.present ?? { failure: "", warnings: [] },
+      problems: server?.health.present ?? { failure: this.#lifecycle.offline?.description ?? "", warnings: [] },
       places: server?.health.places ?? [],
       startupProblems: this.startupProblems.all,
       declaring: this.#lifecycle.declaring,

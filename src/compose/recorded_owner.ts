@@ -6,7 +6,10 @@ import type { Lifecycle } from "./lifecycle.ts";
 import type { StoreOwner } from "./registry.ts";
 
 /** A store without data that has never joined a cluster has no owner, so a misconfigured new node can be corrected. */
-export function ownerOf(recovered: RecoveredState | undefined, lifecycle: Lifecycle): StoreOwner {
+export function ownerOf(
+  recovered: Pick<RecoveredState, "info"> & { readonly channels: ReadonlyMap<string, unknown> } | undefined,
+  lifecycle: Lifecycle,
+): StoreOwner {
   const { account = "", clusterIdentity = "" } = recovered?.info ?? {};
   const channels = [...recovered?.channels.keys() ?? []];
   const others = new Set(channels.map(accountOfChannel));

@@ -30,6 +30,7 @@ import { JetStreamHost } from "./jetstream_host.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Monitoring } from "./monitoring.ts";
 import { type Choice, choiceOf, loadPlugins } from "./plugin_list.ts";
+import { startOffline } from "./offline_start.ts";
 import { ownerOf } from "./recorded_owner.ts";
 import type { JournalPlugin, Nats, Registry, StorePlugin, System } from "./registry.ts";
 import type { Host, RunningServer } from "./running_server.ts";
@@ -87,6 +88,8 @@ export class StreamingHost {
   #seal: Seal | undefined;
   /** Set if JetStream is enabled. */
   #import: ImportHost | undefined;
+  /** Set if the store was offline. It must not be closed during a deletion or the recovery. */
+  #delayedRecovery: Promise<unknown> | undefined;
 
   constructor(options: Options, { choice, registry, Part }: Plugins, scope: ProcessScope) {
     const host = this.#host = scope.host;
@@ -103,10 +106,10 @@ export class StreamingHost {
     this.#store = registry.get("store", choice.store);
   }
 
-  /** Resolves when the server serves, or has become a standby. */
+  /** Resolves when the server serves, has become a standby, or has left its store offline. */
   async start(store: Store, nats: Nats): Promise<void> {
     const bus = await this.#connect(nats, "general");
-    if (this.options.streaming.ftGroup === "") await this.#serve(bus, store, nats);
+    if (this.options.streaming.ftGroup === "") await this.#lockAndServe(bus, store, nats);
     else await this.#standBy(bus, store, nats);
   }
 
@@ -129,11 +132,13 @@ export class StreamingHost {
     this.lifecycle.recordOpened();
     this.#served.resolve();
     this.lifecycle.ft?.stop();
+    this.lifecycle.offline?.end();
     this.#jetstream.stop();
     this.#partitions?.stop();
   }
 
   async close(): Promise<void> {
+    if (this.#delayedRecovery !== undefined) await this.#delayedRecovery;
     const { server, store } = this.lifecycle;
     await (server === undefined ? store?.close() : server.stop());
   }
@@ -158,16 +163,34 @@ export class StreamingHost {
     await leaveCluster(this.options, this.#host.system, node, this.#registry, this.#scope.serve);
   }
 
-  /** Locks the store, recovers it and serves. */
-  async #serve(bus: MessageBus, store: Store, nats: Nats): Promise<void> {
-    if (this.lifecycle.ft === undefined && !await store.tryLock()) {
+  async #lockAndServe(bus: MessageBus, store: Store, nats: Nats): Promise<void> {
+    if (!await store.tryLock()) {
       throw new StartFailed(
         `store directory "${this.options.streaming.dir}" is in use by another process; stop that one or choose another`,
       );
     }
+    const { options, lifecycle, monitoring } = this;
+    const parts = { system: this.#system, importer: this.#import, nuid: this.#scope.nuid };
+    const offline = await startOffline(store, { options, lifecycle, monitoring, nats, bus, ...parts });
+    if (offline === undefined) return await this.#recoverAndServe(bus, store, nats);
+    const recovered = offline.ended.then(() => lifecycle.isStopping ? undefined : this.#recover(bus, store, nats));
+    this.#delayedRecovery = recovered.catch(() => {});
+    recovered.then((server) => server && this.#serve(server, bus, store, nats))
+      .catch((error: unknown) => this.fail(messageOf(error), 1));
+  }
+
+  async #recoverAndServe(bus: MessageBus, store: Store, nats: Nats): Promise<void> {
+    await this.#serve(await this.#recover(bus, store, nats), bus, store, nats);
+  }
+
+  async #recover(bus: MessageBus, store: Store, nats: Nats): Promise<StreamingServer> {
     await this.#checkPartitions(nats);
     const server = this.lifecycle.server = await this.#openServer(bus, store, nats);
     this.lifecycle.recordOpened();
+    return server;
+  }
+
+  async #serve(server: StreamingServer, bus: MessageBus, store: Store, nats: Nats): Promise<void> {
     if (this.lifecycle.isStopping) return;
     const { log } = this.#host.system;
     for (const line of subjectLines(server.info)) log.debug(line);
@@ -231,7 +254,7 @@ export class StreamingHost {
       nuid: this.#scope.nuid,
       onConflict,
     });
-    ft.becomeActive().then((active) => active ? this.#serve(bus, store, nats) : undefined)
+    ft.becomeActive().then((active) => active ? this.#recoverAndServe(bus, store, nats) : undefined)
       .catch((error: unknown) => this.fail(messageOf(error), 1));
   }
 

@@ -10,6 +10,7 @@ import type { Demand, Room } from "../protocol/disk_budget.ts";
 import type { ChannelLimits } from "../protocol/limits.ts";
 import type { ClientInfo, ServerInfo, SubscriptionState } from "../protocol/messages/stored_records.ts";
 import { FileFailed } from "./files.ts";
+import type { StoreSurvey } from "./store_survey.ts";
 
 export type { ChannelLimits } from "../protocol/limits.ts";
 
@@ -320,6 +321,9 @@ export interface Store {
    * `no server state recovered but channels present`, upon which the server calls `init` and recovers again.
    */
   recover(): Awaitable<RecoveredState | undefined>;
+
+  /** May precede {@link recover}. `undefined` if the store is new, or cannot be surveyed. Rejects with StoreFailed. */
+  survey?(): Promise<StoreSurvey | undefined>;
 
   /** Writes, or replaces, the server's identity; durable when it returns. A write that `mayWait` spends no reserve. */
   init(info: ServerInfo, mayWait?: boolean): Awaitable<void>;

@@ -120,6 +120,14 @@ export interface ChannelView {
   readonly dead_letter?: string;
 }
 
+/** Takes the place of a {@link ChannelView} while the store is offline, if the request has `offline: true`. */
+export interface OfflineChannelView extends Pick<ChannelView, "name" | "subs_count"> {
+  readonly offline: true;
+  /** The estimated bytes that it takes once it is loaded, without an index. */
+  readonly memory: number;
+  readonly stream?: { readonly name: string };
+}
+
 export interface SubscriptionView {
   readonly channel: string;
   readonly id: number;

@@ -73,6 +73,9 @@ export const SHORT_SHARE = 0.2;
 /** A start loads this share of the budget in any case, and more until the process has this share of its limit. */
 const START_MIN = 0.92, PROCESS_MAX = 0.85;
 
+/** What a standalone server takes without state, clients or buffers. */
+const IDLE_BASE = 44 * MB;
+
 /** What a node tells its leader, which knows the state. In bytes. */
 export interface MemoryReport {
   readonly capacity: number;
@@ -178,6 +181,11 @@ export class MemoryBudget implements MemoryReport {
   get roomAtStart(): number {
     const free = this.#limit * PROCESS_MAX - (this.#process.ownMemory?.() ?? 0);
     return Math.max(START_MIN * this.capacity - this.#state, Math.min(this.pool - this.#state, free));
+  }
+
+  /** What a standalone server's channels, consumers and pending messages may take at a start. It exceeds the budget. */
+  get roomForDefinitions(): number {
+    return Math.max(this.pool, this.#limit - IDLE_BASE);
   }
 
   /** The state that grows with a stream's messages, as a node counts it. */

@@ -5,15 +5,19 @@
 import type { BusSubscription, Inbound, MessageBus } from "../ports/message_bus.ts";
 import { adminSubject, PROBE, type ReplyHead } from "../protocol/administration.ts";
 import type { ServerInfo } from "../protocol/messages/stored_records.ts";
-import type { Awaitable } from "../protocol/units.ts";
 import { copyOf, replyTo } from "./publish/mod.ts";
-import type { AdminCaller, Administration, AdministrationDependencies } from "./admin/mod.ts";
+import type { AdminCaller, Administration, AdministrationDependencies, DispatchDependencies } from "./admin/mod.ts";
 import { UserBus, type UserBusOptions } from "./user_bus.ts";
 
 /** The lazily loaded `admin/` module. */
 export interface AdminModule {
   readonly Administration: new (deps: AdministrationDependencies) => Administration;
 }
+
+/** Executes the commands. An offline store has no backups or restores. */
+type AdminService = Pick<Administration, "handle"> & Partial<Pick<Administration, "adoptRestores" | "endSessions">>;
+
+type EndpointDependencies = DispatchDependencies & Partial<Pick<AdministrationDependencies, "machine">>;
 
 /** An account in which admin commands arrive. */
 export interface AdminAccount extends AdminCaller {
@@ -42,18 +46,18 @@ const IN_FLIGHT_MAX = 64;
 export class AdminEndpoint {
   readonly #accounts: readonly AdminAccount[];
   readonly #clusterId: string;
-  readonly #load: () => Awaitable<AdminModule>;
-  readonly #deps: AdministrationDependencies;
-  #administration: Promise<Administration> | undefined;
-  #loaded: Administration | undefined;
+  readonly #load: () => Promise<AdminService>;
+  readonly #deps: EndpointDependencies;
+  #administration: Promise<AdminService> | undefined;
+  #loaded: AdminService | undefined;
   #inFlight = 0;
   #subscriptions: readonly BusSubscription[] | undefined;
 
   constructor(
     accounts: readonly AdminAccount[],
     clusterId: string,
-    load: () => Awaitable<AdminModule>,
-    deps: AdministrationDependencies,
+    load: () => Promise<AdminService>,
+    deps: EndpointDependencies,
   ) {
     this.#accounts = accounts;
     this.#clusterId = clusterId;
@@ -75,15 +79,15 @@ export class AdminEndpoint {
         if (this.#inFlight < IN_FLIGHT_MAX) void this.#handle(command, copyOf(message), account);
       })
     );
-    if (this.#deps.machine.state.channels.values().some(({ restoreMark }) => restoreMark !== undefined)) {
-      void this.#enter().then((administration) => administration?.adoptRestores());
+    if (this.#deps.machine?.state.channels.values().some(({ restoreMark }) => restoreMark !== undefined)) {
+      void this.#enter().then((administration) => administration?.adoptRestores?.());
     }
   }
 
   close(): void {
     for (const subscription of this.#subscriptions ?? []) subscription.unsubscribe();
     this.#subscriptions = undefined;
-    this.#loaded?.endSessions();
+    this.#loaded?.endSessions?.();
   }
 
   /** Replies before the module is loaded, because the caller waits only briefly for a second cluster. */
@@ -109,17 +113,12 @@ export class AdminEndpoint {
   }
 
   /** Returns `undefined` if loading fails, because the program's files have changed since it started. */
-  async #enter(): Promise<Administration | undefined> {
+  async #enter(): Promise<AdminService | undefined> {
     try {
-      return await (this.#administration ??= this.#make());
+      return this.#loaded = await (this.#administration ??= this.#load());
     } catch (error) {
       this.#administration = undefined;
       this.#deps.log.error(`Admin commands are unavailable; restart the server: ${error}`);
     }
-  }
-
-  async #make(): Promise<Administration> {
-    const { Administration } = await this.#load();
-    return this.#loaded = new Administration(this.#deps);
   }
 }

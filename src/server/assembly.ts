@@ -139,19 +139,20 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     settings.clusterId,
     async () => {
       await jetstream?.ready;
-      return await load();
+      const { Administration } = await load();
+      return new Administration({
+        ...commands,
+        diagnose: deps.diagnose,
+        mqtt,
+        resetSource: jetstream?.resetSource.bind(jetstream),
+        servesMqtt: mqtt !== undefined,
+        restoreEnded: deps.restoreEnded,
+        loaders: async () =>
+          jetstream?.loaderOf.bind(jetstream) ??
+            await (detached ??= import("./jetstream/mod.ts").then(({ detachedLoaders }) => detachedLoaders(commands))),
+      });
     },
-    {
-      ...commands,
-      diagnose: deps.diagnose,
-      mqtt,
-      resetSource: jetstream?.resetSource.bind(jetstream),
-      servesMqtt: mqtt !== undefined,
-      restoreEnded: deps.restoreEnded,
-      loaders: async () =>
-        jetstream?.loaderOf.bind(jetstream) ??
-          await (detached ??= import("./jetstream/mod.ts").then(({ detachedLoaders }) => detachedLoaders(commands))),
-    },
+    commands,
   );
   const leaderRole = new LeaderRole({
     ...common,

@@ -8,3 +8,4 @@ export * from "./modes/mod.ts";
 export { loadFailover } from "./failover/mod.ts";
 export { StreamingServer } from "./server.ts";
 export type { ServerDependencies, ServerSettings } from "./server_dependencies.ts";
+export { type OfflineStore, offlineStoreOf, STORE_OFFLINE } from "./memory/mod.ts";

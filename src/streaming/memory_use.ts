@@ -1,7 +1,8 @@
 /** Estimates the memory that the state takes. `deno task bench limits` compares these figures with a process's growth. */
 import type { StateMemory } from "../protocol/memory_budget.ts";
 import { tokenCount } from "../protocol/subjects/subjects.ts";
-import { type Context, isFull, PENDING_UNLIMITED, type State, type Stream } from "./core/mod.ts";
+import { STREAM_KEY } from "../protocol/jetstream/core.ts";
+import { consumerKey, type Context, isFull, PENDING_UNLIMITED, type State, type Stream } from "./core/mod.ts";
 import type { SetBudget } from "../protocol/operations/operations.ts";
 import type { Outcome } from "../protocol/operations/outcomes.ts";
 
@@ -32,6 +33,12 @@ const definitions = new WeakMap<object, number>();
 /** Returns what the configuration of a stream or a consumer takes, given its JSON. */
 export function memoryOfDefinition(text: string): number {
   return text.length + MEMORY_OF.token * Math.max(0, tokenCount(text) - USUAL_TOKENS);
+}
+
+/** Returns what the stream or the consumer takes that a metadata record defines, or 0. */
+export function memoryOfRecord(key: string, text: string): number {
+  if (key === STREAM_KEY) return MEMORY_OF.stream + memoryOfDefinition(text);
+  return key.startsWith(consumerKey({ name: "" })) ? MEMORY_OF.consumer + memoryOfDefinition(text) : 0;
 }
 
 function memoryOfConfig(config: object): number {

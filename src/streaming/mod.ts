@@ -120,7 +120,7 @@ export {
   SubjectPatterns,
   TTL_BYTES,
 } from "./contents/mod.ts";
-export { countMemory, MEMORY_OF, memoryOfDefinition, memoryOfMessages } from "./memory_use.ts";
+export { countMemory, MEMORY_OF, memoryOfDefinition, memoryOfMessages, memoryOfRecord } from "./memory_use.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export { DIGEST_SCHEME } from "./digest.ts";

@@ -1,5 +1,5 @@
 /** `channel`: lists and inspects channels, and deletes channels or messages. */
-import type { ChannelView } from "../../protocol/administration.ts";
+import type { ChannelView, OfflineChannelView } from "../../protocol/administration.ts";
 import { jsonOf } from "../../protocol/json/message_json.ts";
 import { formatBytes } from "../../protocol/measures.ts";
 import type { Sequence } from "../../protocol/units.ts";
@@ -8,18 +8,29 @@ import { countOf, type Invocation, operatorCommand, sequenceOf, type Verb } from
 import { messageTable, readMessages } from "./channel_messages.ts";
 import { lines, shown, table } from "./table.ts";
 
+type AnyView = ChannelView | OfflineChannelView;
+
+const KNOWS_OFFLINE = { offline: true };
+
 const ls: Verb = {
   name: "ls",
   usage: "",
   summary: "List all channels",
   words: [0, 0],
   async run(call) {
-    const responses = await call.askPresent<{ channels: ChannelView[] }>("channel.ls", {});
+    const responses = await call.askPresent<{ channels: AnyView[] }>("channel.ls", KNOWS_OFFLINE);
     const channels = responses.flatMap((response) => response.channels).sort((a, b) => a.name < b.name ? -1 : 1);
-    const rows = channels.map(({ name, msgs, bytes, first_seq, last_seq, subs_count, last_time }) => {
+    const rows = channels.map((channel) => {
+      const { name, subs_count } = channel;
+      if ("offline" in channel) {
+        return [name, "offline", channel.stream?.name ?? "", subs_count, formatBytes(channel.memory)];
+      }
+      const { msgs, bytes, first_seq, last_seq, last_time } = channel;
       return [name, msgs, formatBytes(bytes), first_seq, last_seq, subs_count, last_time];
     });
-    const titles = ["CHANNEL", "MESSAGES", "SIZE", "FIRST", "LAST", "SUBSCRIPTIONS", "NEWEST"];
+    const titles = channels.some((channel) => "offline" in channel)
+      ? ["CHANNEL", "STATE", "STREAM", "SUBSCRIPTIONS", "MEMORY"]
+      : ["CHANNEL", "MESSAGES", "SIZE", "FIRST", "LAST", "SUBSCRIPTIONS", "NEWEST"];
     call.tell(channels, rows.length === 0 ? "there are no channels" : table(titles, rows));
   },
 };
@@ -30,7 +41,7 @@ const info: Verb = {
   summary: "Show a channel's details",
   words: [1, 1],
   async run(call) {
-    const { channel } = await look(call);
+    const { channel } = await fetchInfo(call);
     const { stream, ...fields } = channel;
     call.tell(channel, lines({ ...fields, ...(stream && { stream: stream.name }) }));
   },
@@ -66,10 +77,12 @@ const rm: Verb = {
   options: { force: "flag" },
   words: [1, 1],
   async run(call) {
-    const { channel: { name, incarnation, last_seq, msgs, subs_count } } = await look(call);
-    call.confirm(`Remove channel ${shown(name)} with ${msgs} messages and ${subs_count} subscriptions?`);
+    const { channel } = await fetchInfo(call);
+    const { name, subs_count } = channel;
+    const { incarnation, last_seq, msgs }: Partial<ChannelView> = "offline" in channel ? {} : channel;
+    call.confirm(`Remove channel ${shown(name)} with ${msgs ?? "all its"} messages and ${subs_count} subscriptions?`);
     const force = call.option("force") !== undefined;
-    await call.admin.ask("channel.rm", { channel: name, incarnation, last_seq, force });
+    await call.admin.ask("channel.rm", { channel: name, incarnation, last_seq, force, offline: "offline" in channel });
     call.tell({ removed: name }, `channel ${shown(name)} is removed`);
   },
 };
@@ -127,6 +140,11 @@ export const channel = operatorCommand("channel", "Manage the channels of a runn
 /** Fetches the channel's current incarnation, so that a command cannot hit a later channel of the same name. */
 async function look(call: Invocation, more: object = {}): Promise<{ channel: ChannelView; sequence_at?: Sequence }> {
   return await call.admin.ask("channel.info", { channel: call.words[0], ...more });
+}
+
+/** As {@link look}, for a command that also works while the store is offline. */
+function fetchInfo(call: Invocation): Promise<{ channel: AnyView }> {
+  return look(call, KNOWS_OFFLINE);
 }
 
 function ageOf(call: Invocation): { readonly age?: number } {

@@ -91,6 +91,12 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
       "At the limit, whatever adds state is refused.",
   },
   {
+    pattern: /^the store is offline: /i,
+    code: "memory_low",
+    remedy: 'Raise the memory limit and restart, or delete the largest of "nats-streaming-server channel ls". ' +
+      "The messages are intact.",
+  },
+  {
     pattern: /^stream .* is offline.*: its index /,
     code: "memory_low",
     remedy: "Raise the memory limit and restart, or purge or delete that stream. Its messages are intact.",

@@ -9,7 +9,9 @@ export interface DoctorDependencies {
   readonly diagnose?: ((scope: DiagnosisScope) => Promise<Diagnosis | Refusal>) | undefined;
 }
 
-export function doctorCommands({ diagnose, partitions }: AdminDependencies & DoctorDependencies): AdminHandlers {
+export function doctorCommands(
+  { diagnose, partitions }: Partial<Pick<AdminDependencies, "partitions">> & DoctorDependencies,
+): AdminHandlers {
   if (diagnose === undefined) return {};
   return {
     "doctor.info": async (request) => {

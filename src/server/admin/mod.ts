@@ -3,4 +3,6 @@
  * Knows the ports, the protocol, the streaming machine, and the rooms that requests pass.
  * Must not know who asks: NATS lets through whom its permissions allow.
  */
-export { type AdminCaller, Administration, type AdministrationDependencies } from "./administration.ts";
+export { Administration, type AdministrationDependencies } from "./administration.ts";
+export { type AdminCaller, AdminDispatcher, type DispatchDependencies } from "./dispatcher.ts";
+export { offlineCommands } from "./offline_commands.ts";

@@ -53,6 +53,11 @@ export class MetadataCipher {
     return new Map(records.map(({ key, text }) => [key, text]));
   }
 
+  /** As {@link open}, for one record. */
+  openRecord(key: string, text: string): [key: string, text: string] {
+    return isSealedText(text) ? this.#openOne(text) : [key, text];
+  }
+
   /**
    * Encrypts the records that are stored in plain text or under the previous key, and returns whether there were any.
    * The caller flushes.

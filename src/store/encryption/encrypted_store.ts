@@ -7,6 +7,7 @@ import {
   type Store,
   StoreFailed,
 } from "../../ports/store.ts";
+import type { StoreSurvey } from "../../ports/store_survey.ts";
 import type { MetadataDecryptor } from "../../protocol/messages/sealed_metadata.ts";
 import { EncryptedLog } from "./encrypted_log.ts";
 import { MetadataCipher } from "./encrypted_metadata.ts";
@@ -91,6 +92,14 @@ class EncryptedStore extends WrappedStore {
     this.#metadata = new MetadataCipher(keys, cipher, random);
     if (inner.readOwner !== undefined) this.readOwner = () => inner.readOwner!();
     if (inner.writeOwner !== undefined) this.writeOwner = (text) => inner.writeOwner!(text);
+  }
+
+  async survey(): Promise<StoreSurvey | undefined> {
+    const survey = await this.inner.survey?.();
+    return survey && {
+      ...survey,
+      read: (channel, digest) => survey.read(channel, (key, text) => digest(...this.#metadata.openRecord(key, text))),
+    };
   }
 
   /** Throws StoreFailed `corrupt` if the key does not decrypt the stored data. */

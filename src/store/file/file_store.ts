@@ -34,6 +34,8 @@ import { FileReserve } from "./space_reserve.ts";
 import { expiredAtStart } from "../../protocol/elapsed_time.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { ActiveChannels } from "./active_channels.ts";
+import type { StoreSurvey } from "../../ports/store_survey.ts";
+import { surveyOf } from "./survey.ts";
 
 /** Held by the process that uses the directory. */
 const LOCK_FILE = ".rootdir.lck";
@@ -81,6 +83,7 @@ class FileStore implements Store {
   readonly #active: ActiveChannels;
   #lock: FileLock | undefined;
   #marked = false;
+  #isSurveyed = false;
   /** What the last recovery found. */
   #damages: Corruption[] = [];
   #losses: Loss[] = [];
@@ -133,17 +136,29 @@ class FileStore implements Store {
     );
   }
 
-  async recover(): Promise<RecoveredState | undefined> {
+  async survey(): Promise<StoreSurvey | undefined> {
+    await this.#prepare();
+    this.#isSurveyed = true;
+    return this.#guard(() => surveyOf(this.#context, this.#directories.list(() => {}), this.#inventory));
+  }
+
+  /** Completes what the last run has left unfinished. */
+  async #prepare(): Promise<void> {
     this.#needLock();
+    if (this.#marked) return;
     const { ports: { files, log }, options } = this.#context;
-    if (!this.#marked) {
-      this.reserve?.open();
-      await this.#replayLog();
-      this.#guard(() => finishDeletions(files, options.directory));
-      this.#guard(() => moveNestedChannels(files, options.directory, log));
-      this.#context.unclean = files.exists(this.#path(OPEN_MARK));
-      this.#guard(() => this.#inventory.read());
-    }
+    if (!this.#isSurveyed) this.reserve?.open();
+    await this.#replayLog();
+    this.#guard(() => finishDeletions(files, options.directory));
+    if (this.#isSurveyed) return;
+    this.#guard(() => moveNestedChannels(files, options.directory, log));
+    this.#context.unclean = files.exists(this.#path(OPEN_MARK));
+    this.#guard(() => this.#inventory.read());
+  }
+
+  async recover(): Promise<RecoveredState | undefined> {
+    await this.#prepare();
+    const { ports: { files, log }, options } = this.#context;
     const found = this.#guard(() => this.#directories.list((path) => log.warn(unreadable(path))));
     const damages = this.#damages = [] as Corruption[];
     const losses = this.#losses = [] as Loss[];

@@ -54,6 +54,7 @@ export class Inventory {
   readonly #context: FileContext;
   #known: Contents | undefined;
   #lacksClients = false;
+  readonly #deleted = new Set<string>();
 
   constructor(context: FileContext) {
     this.#context = context;
@@ -113,7 +114,8 @@ export class Inventory {
     }
     for (const { name, folder: folderName = name, slices, subscriptions } of this.#known?.channels ?? []) {
       const folder = join(directory, folderName);
-      if (found.has(name) || files.exists(folder) || (slices.length === 0 && subscriptions === 0)) continue;
+      if (found.has(name) || this.#deleted.has(name)) continue;
+      if (files.exists(folder) || (slices.length === 0 && subscriptions === 0)) continue;
       const [first] = slices;
       const messages = first === undefined ? "no messages" : `messages ${first.first} to ${slices.at(-1)!.last}`;
       const problem = `${channelLabel(name)} is missing, with ${messages} and ${subscriptionCount(subscriptions)}: ` +
@@ -140,6 +142,15 @@ export class Inventory {
     const contents: Contents = { clientBytes, clients, channels };
     const record = encodeRecord(0, new TextEncoder().encode(JSON.stringify(contents)), checksum);
     openFiles.create(join(directory, NAME), sync, record);
+  }
+
+  /** Must precede the deletion of a channel that has not been recovered, which is no loss. Throws FileFailed. */
+  forget(channel: string): void {
+    const { ports: { files }, options: { directory } } = this.#context;
+    this.#deleted.add(channel);
+    if (!files.exists(join(directory, NAME))) return;
+    this.remove();
+    files.syncDirectory(directory);
   }
 
   /** Removes the inventory, which later writes would make stale. Throws FileFailed. */

@@ -173,7 +173,7 @@ export class SiteNode {
   }
 
   get isImporting(): boolean {
-    return this.isUp && !(this.#isOpen ||= this.log.count(/Recovering the state/) > 0);
+    return this.isUp && !(this.#isOpen ||= this.log.count(/Recovering the state|The store is offline/) > 0);
   }
 
   get leads(): boolean {

@@ -70,8 +70,8 @@ export interface StreamDependencies extends CommitDependencies, MessageStores, C
 }
 
 /** The page sizes of a list of streams and a list of names. */
-const LIST_MAX = 256;
-const NAMES_MAX = 1_024;
+export const LIST_MAX = 256;
+export const NAMES_MAX = 1_024;
 /** The streams of a list whose stores are read concurrently. */
 const LISTED_AT_ONCE = 32;
 /** Nodes of earlier releases delete a stream only if no message has arrived since the proposal, so that is retried. */

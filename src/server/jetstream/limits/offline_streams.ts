@@ -13,6 +13,8 @@ export const STREAM_OFFLINE: ApiError = {
     "purge or delete it, or restart the server with more memory",
 };
 
+export const OFFLINE_STATUS = "500 Stream Offline";
+
 const ALLOWED = new Set(["STREAM.DELETE", "STREAM.PURGE"]);
 
 /** Returns the operations, with the refusal. `sendStatus` refuses those that reply with messages. */
@@ -27,7 +29,7 @@ export function refusingOffline(
       if (machine.state.streams.get(request.names[0] ?? "")?.stream.isOffline !== true) {
         return operation.handle(request);
       }
-      return operation.replyType === "" ? void sendStatus(request.reply, "500 Stream Offline") : STREAM_OFFLINE;
+      return operation.replyType === "" ? void sendStatus(request.reply, OFFLINE_STATUS) : STREAM_OFFLINE;
     },
   });
   return Object.fromEntries(

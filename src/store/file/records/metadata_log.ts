@@ -20,7 +20,7 @@ type MetadataRecord = Message<typeof MetadataRecord>;
 
 /** Applies one record to `metadata`. Throws Malformed, or an Error for an unknown type. */
 export function replayMetadata(
-  metadata: Map<string, string>,
+  metadata: Pick<MetadataLog, "set" | "delete">,
   type: number,
   bytes: Uint8Array,
   start: Offset,
