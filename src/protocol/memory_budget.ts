@@ -179,8 +179,16 @@ export class MemoryBudget implements MemoryReport {
    * may have more, which fits as long as the process has room.
    */
   get roomAtStart(): number {
-    const free = this.#limit * PROCESS_MAX - (this.#process.ownMemory?.() ?? 0);
-    return Math.max(START_MIN * this.capacity - this.#state, Math.min(this.pool - this.#state, free));
+    return Math.max(START_MIN * this.capacity - this.#state, Math.min(this.pool - this.#state, this.#freeAtStart));
+  }
+
+  /** Whether `uncounted` bytes of stored state can have been admitted, or else the process has `needed` bytes free. */
+  admitsStored(uncounted: number, needed: number): boolean {
+    return this.#state + uncounted <= START_MIN * this.capacity || needed <= this.#freeAtStart;
+  }
+
+  get #freeAtStart(): number {
+    return this.#limit * PROCESS_MAX - (this.#process.ownMemory?.() ?? 0);
   }
 
   /** What a standalone server's channels, consumers and pending messages may take at a start. It exceeds the budget. */

@@ -316,6 +316,12 @@ export class Machine {
     this.state.channels.get(channel)?.stream?.ids.add(stored);
   }
 
+  /** Recovery has no room for what a stream's messages take, or they are about to be purged. */
+  setOffline({ stream }: StreamChannel, isOffline: boolean): void {
+    stream.ids.forgetBefore(Infinity);
+    stream.isOffline = isOffline;
+  }
+
   /** Recovery has read a sourced message. `source` is the value of its source header. */
   restoreSourcePosition(name: string, source: string, copy?: RecoveredCopy): void {
     const channel = this.state.channels.get(name);

@@ -3,10 +3,12 @@
  * servers are killed and started again, a node catches up from a snapshot, and a removal must make room. A run fails if the
  * kernel kills a process. Needs Linux and root. `STREAMING_SERVER` names another program, such as a binary.
  *
- *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [<burst> ...] [together] [lowered] [estimates]
+ *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [<burst> ...] [together] [lowered]
+ *         [estimates | shrunk]
  *
  * Without a word of a kind, all of that kind run. In a burst, many clients act at once, and all must be served. `estimates`
- * compares the budget's figures with the growth of the process, which takes two idle periods per item.
+ * compares the budget's figures with the growth of the process, which takes two idle periods per item. `shrunk` starts a
+ * standalone server on what it has stored with three times the memory, and deletes the streams.
  */
 import { MB, sleep } from "./growth/usage.ts";
 import { BURSTS } from "./limits/bursts.ts";
@@ -108,6 +110,28 @@ async function afterLowering(site: Site): Promise<string> {
   return `${[...counts.values()]} keys were purged (peak ${site.peak | 0} MB)`;
 }
 
+async function afterShrinking(site: Site, items: readonly Item[]): Promise<string> {
+  const { deployment } = site;
+  site.deployment = { ...deployment, megabytes: 3 * deployment.megabytes };
+  const counts = await prepared(site, items);
+  await grow(site, counts);
+  await site.kill();
+  Object.assign(site, { deployment, peak: 0, stage: `starting with less memory and ${[...counts.values()]}` });
+  await site.start();
+  const api = async (operation: string) =>
+    (await site.nats.request(`$JS.API.${operation}`, "", { timeout: 60_000 })).json<{ streams?: string[] | null }>();
+  // The MQTT broker reads its sessions for its first client at the latest.
+  await Promise.race([ITEMS.find(({ name }) => name === "mqtt")!.add(site, 0), sleep(10_000)]);
+  site.disconnect();
+  await site.until(async () => {
+    const { streams } = await api("STREAM.NAMES");
+    for (const name of streams ?? []) await api(`STREAM.DELETE.${name}`);
+    return streams !== undefined && (streams?.length ?? 0) <= 1;
+  });
+  await site.until(async () => (await items[0]!.prepare?.(site), items[0]!.add(site, 0)));
+  return `${[...counts.values()]} were deleted (peak ${site.peak | 0} MB)`;
+}
+
 async function served(site: Site, burst: (site: Site) => Promise<unknown>): Promise<string> {
   await site.start();
   site.stage = "serving a burst";
@@ -142,16 +166,23 @@ const first = new Site({ nodes: 1, megabytes: 1_024, isSecure: true });
 await first.start().finally(() => first.end());
 
 let hasFailed = false;
-const isEstimating = Deno.args.includes("estimates");
+const isEstimating = Deno.args.includes("estimates"), isShrinking = Deno.args.includes("shrunk");
 for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
   for (const transport of chosen(["plain", "tls"])) {
     const [nodes, megabytes] = SIZES[size];
     const deployment: Deployment = { nodes, megabytes, isSecure: transport === "tls" };
     const others = isEstimating ? [] : ["together", "lowered", ...Object.keys(BURSTS)];
     for (const name of chosen([...ITEMS.map(({ name }) => name), ...others])) {
-      const site = new Site(deployment);
-      const measure = isEstimating ? estimateOf : name === "lowered" ? afterLowering : capacityOf;
       const [items, burst] = [ITEMS.filter((item) => [item.name, "together"].includes(name)), BURSTS[name]];
+      if (isShrinking && (nodes > 1 || !items.some(({ isStored }) => isStored))) continue;
+      const site = new Site(deployment);
+      const measure = isEstimating
+        ? estimateOf
+        : isShrinking
+        ? afterShrinking
+        : name === "lowered"
+        ? afterLowering
+        : capacityOf;
       const run = burst === undefined ? measure(site, items) : served(site, burst);
       run.catch(() => {});
       const result = await Promise.race([run, site.failed]).catch(async (error) => {

@@ -70,6 +70,8 @@ export class MemoryAdmission {
   #credit: number;
   /** Admitted for the commits in flight. */
   #reserved = 0;
+  /** What a start may load before the next count. */
+  #loadCredit = 0;
   #isLimitingPending = false;
   #hasLimitedPending = false;
   /** Whether the state was counted after the last review of the pending messages. */
@@ -166,6 +168,14 @@ export class MemoryAdmission {
   get roomAtStart(): number {
     this.count(0);
     return this.budget.roomAtStart;
+  }
+
+  /** A start has loaded `bytes` more, for any stream of any account. Returns whether it may keep them. */
+  admitsLoaded(bytes: number): boolean {
+    if ((this.#loadCredit -= bytes) >= 0) return true;
+    const room = this.roomAtStart;
+    this.#loadCredit = Math.min(room / 4, DEBIT_SHARE * this.budget.capacity);
+    return room >= 0;
   }
 
   /** Counts the state, unless the last count is younger than `age`. Returns whether it has. */

@@ -1,4 +1,4 @@
-/** Limits the estimated memory of an account's sessions, subscriptions and wills. A recovery refuses nothing. */
+/** Limits the estimated memory of an account's sessions, subscriptions and wills. */
 import type { AccountParts } from "./account_parts.ts";
 import type { Session } from "./session.ts";
 import type { StateClass } from "../../protocol/memory_budget.ts";
@@ -7,7 +7,7 @@ import { memoryOfSubject, ROW_BYTES } from "../../streaming/mod.ts";
 
 const RECEIPT_BYTES = 256;
 /** An account's limit counts the most that a session or a subscription takes. The budget counts what they usually take. */
-const USUAL_SHARE = 2 / 3;
+export const USUAL_SHARE = 2 / 3;
 /** A queued message has an entry, and with QoS 2 a completion. */
 const ENTRY_BYTES = 2 * ROW_BYTES;
 

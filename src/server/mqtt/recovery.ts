@@ -16,6 +16,7 @@ import {
 } from "./records.ts";
 import { newSession, type Session, type Will } from "./session.ts";
 import type { StoredWill } from "./wills.ts";
+import { recoveryCheck } from "./recovery_memory.ts";
 import { PLAIN_ENTRIES } from "./router.ts";
 
 /** The index is scanned in steps of this many records. */
@@ -30,7 +31,7 @@ export interface Recovered {
   readonly dueWills: readonly Will[];
 }
 
-/** Rejects with StoreFailed. */
+/** Rejects with StoreFailed or StreamUnusable. */
 export async function recover(parts: AccountParts): Promise<Recovered> {
   const recovery = new Recovery(parts);
   await recovery.removeTornAndVoid();
@@ -45,10 +46,12 @@ class Recovery {
   readonly sessions = new Map<string, Session>();
   readonly #parts: AccountParts;
   readonly #pauses: Pauses;
+  readonly #checkMemory: (sessions: number) => void;
 
   constructor(parts: AccountParts) {
     this.#parts = parts;
     this.#pauses = new Pauses(parts.clock);
+    this.#checkMemory = recoveryCheck(parts);
   }
 
   /** A later append would make a torn transaction look whole, so this is committed first. */
@@ -84,11 +87,13 @@ class Recovery {
       session.queue.sent = record.closedAt === 0 ? log.next - 1 : record.sent;
       // A clean start is committed before the earlier session is removed.
       byClient.set(record.clientId, session);
+      this.#checkMemory(byClient.size);
       if (this.#pauses.isDue) await this.#pauses.pause();
     }
     for (const session of byClient.values()) {
       this.sessions.set(String(session.id), session);
       await this.#readOwnRecords(session);
+      this.#checkMemory(byClient.size);
     }
   }
 

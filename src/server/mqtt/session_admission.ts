@@ -6,7 +6,7 @@ import { RECORD_BYTES, recordSizeOf } from "./records.ts";
 import type { Session } from "./session.ts";
 
 /** What the objects of a session take in memory, without its texts and subscriptions. */
-const SESSION_MEMORY = 1_024;
+export const SESSION_MEMORY = 1_024;
 
 export interface Admitted {
   /** The records do not fit into the storage limits, and use the reserve. */

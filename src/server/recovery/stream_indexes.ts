@@ -32,8 +32,8 @@ import type { MemoryAdmission } from "../memory/mod.ts";
 
 /** Other work runs after this many bytes were read. */
 const BYTES_AT_ONCE = 1024 * 1024;
-/** The room is checked whenever an index has grown by this much, so a smaller one is never offline. */
-const CHECKED_GROWTH = 256 * 1024;
+/** A stream whose messages take less memory than this is never offline. */
+const CHECKED_GROWTH = 16 * 1024;
 
 interface StreamDependencies {
   /** The view of one account. */
@@ -77,9 +77,15 @@ export async function rebuildStreams(
 
 /**
  * Purges an offline stream. Its messages are read once more, for the positions of its sources. Returns the store's count of
- * them, which may include removed ones. Rejects with StoreFailed.
+ * them, which may include removed ones. A channel-backed stream only comes online, and the caller removes its messages.
+ * Rejects with StoreFailed.
  */
 export async function rebuildEmpty(deps: StreamDependencies, name: string): Promise<number> {
+  const channel = asStream(deps.machine.state.channels.get(name));
+  if (channel.stream.index === undefined) {
+    deps.machine.setOffline(channel, false);
+    return 0;
+  }
   const count = deps.recorder.channels.get(name)?.messages.count ?? 0;
   await rebuildStream(deps, name, true);
   await deps.recorder.policy.flush();
@@ -117,10 +123,12 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
     if (next <= last) await pauses.pause();
     // The server is stopping, or the stream was deleted.
     if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
-    if (replay === undefined || memory === undefined || memoryOfMessages(stream) < checked + CHECKED_GROWTH) continue;
-    checked = memoryOfMessages(stream);
-    if (memory.roomAtStart >= 0) continue;
-    replay.abandon(messages.bytes);
+    const growth = memoryOfMessages(stream) - checked;
+    if (memory === undefined || growth < CHECKED_GROWTH) continue;
+    checked += growth;
+    if (memory.admitsLoaded(growth)) continue;
+    replay?.abandon(messages.bytes);
+    machine.setOffline(channel, true);
     memory.invalidate();
     return deps.log.error(
       `Stream "${stream.config.name}" is offline, because its index does not fit into the memory. Its messages are ` +

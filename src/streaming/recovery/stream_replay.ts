@@ -138,7 +138,7 @@ export class Replay {
   }
 
   /**
-   * Drops what was taken, and leaves the stream offline. Nothing has been recorded, so the next start begins again.
+   * Drops what was taken, for a stream that goes offline. Nothing has been recorded, so the next start begins again.
    * `storedBytes` count against the storage limits meanwhile.
    */
   abandon(storedBytes: number): void {
@@ -146,8 +146,6 @@ export class Replay {
     assert(!this.#index.isComplete, "only an incomplete index is abandoned");
     this.#index.clear();
     this.#index.removals = undefined;
-    stream.ids.forgetBefore(Infinity);
-    stream.isOffline = true;
     countUsage(this.#context.state, stream, storedBytes);
   }
 

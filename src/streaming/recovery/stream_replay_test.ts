@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { asStream } from "../core/mod.ts";
 import { CHANNEL, StreamDriver } from "../../../tests/support/machine/stream_driver.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import { asStream, Machine, recoverState } from "../mod.ts";
@@ -36,6 +37,7 @@ Deno.test("an abandoned replay keeps nothing, and a later one brings the stream 
   const { machine, stream, replay } = replayOf(new StreamDriver({}, { clustered: false }).records, 2);
   machine.restoreMessageId(CHANNEL, { id: "x", sequence: 1, time: 1 });
   replay.abandon(0);
+  machine.setOffline(asStream(machine.state.channels.get(CHANNEL)), true);
   const { index, ids, isOffline } = stream;
   assert.deepEqual([index!.size, index!.removals, ids.find("x", -Infinity), isOffline], [
     0,

@@ -63,7 +63,7 @@ export class Site {
     }
     await this.until(async () => {
       if (this.nats?.isClosed() !== false) this.nats = await this.client(0);
-      return "streams" in (await this.nats.request("$JS.API.INFO", "", { timeout: 5_000 })).json<object>();
+      return "streams" in (await this.nats.request("$JS.API.STREAM.NAMES", "", { timeout: 5_000 })).json<object>();
     });
   }
 

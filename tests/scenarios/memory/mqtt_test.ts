@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import { Pauses } from "../../../src/ports/time_slices.ts";
+import { Subscriptions } from "../../../src/server/mqtt/subscriptions.ts";
 import { SubjectIndex } from "../../../src/streaming/contents/subject_index.ts";
 import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
-import { BUCKET, client, create, fillKeys, SMALL } from "./support.ts";
+import { BUCKET, client, create, fillKeys, LARGE, MB, SMALL } from "./support.ts";
 
 const COUNT = 1_000;
 
@@ -224,4 +225,39 @@ siteTest("a refusal for memory names the remedy, if the client takes that", SMAL
       assert.match(ack?.properties?.reasonString ?? "", i === 0 ? /^insufficient memory: .*purge/ : /^$/);
     }
   }
+});
+
+/** Each session takes about 0.2 MB. The restarted process is near its limit. */
+async function restartWithSessions(site: MqttSite, count: number) {
+  for (let i = 0; i < count; i++) {
+    const device = await site.connect(`d${i}`, PERSISTENT);
+    for (let k = 0; k < 10; k++) await device.subscribe(`${i}/${k}${"/x".repeat(110)}`);
+    await device.disconnect();
+  }
+  site.options = { ...SMALL, ownMemory: 60 * MB };
+  await site.nodes[0]!.restart();
+  await site.sleep(5_000);
+}
+
+siteTest("sessions within the budget are recovered whatever the process takes", LARGE, async (site) => {
+  await restartWithSessions(site, 45);
+  assert.equal((await site.connect("d44", PERSISTENT)).connack.sessionPresent, true);
+});
+
+siteTest("sessions that do not fit are read once, and are intact when there is room", LARGE, async (site) => {
+  await restartWithSessions(site, 80);
+  assert.ok(site.leader!.log.count(/its sessions do not fit into the memory/) > 0);
+  const added = mock.method(Subscriptions.prototype, "add");
+  await site.sleep(5_000).finally(() => added.mock.restore());
+  assert.equal(added.mock.callCount(), 0);
+  site.options = SMALL;
+  await site.sleep(5_000);
+  assert.equal((await site.connect("d79", PERSISTENT)).connack.sessionPresent, true);
+});
+
+siteTest("a purge of the sessions that do not fit lets clients in", LARGE, async (site) => {
+  await restartWithSessions(site, 80);
+  assert.equal((await (await client(site.leader!)).api("STREAM.PURGE.$MQTT_broker")).success, true);
+  await site.sleep(5_000);
+  assert.equal((await site.connect("d0", PERSISTENT)).connack.sessionPresent, false);
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import type { NatsWire } from "../../support/nats/nats_wire.ts";
-import { addConsumer, BUCKET, client, create, keyOf, LARGE, MB, put, SMALL, used } from "./support.ts";
+import { addConsumer, BUCKET, client, create, headers, keyOf, LARGE, MB, put, SMALL, used } from "./support.ts";
 
 const KEYS = 500;
 
@@ -99,4 +99,28 @@ siteTest("a start names too many consumers before it serves them", LARGE, async 
   await restartWith(site, SMALL);
   const lines = site.leader!.log.lines.filter((line) => /used up.*consumers|Streaming Server is ready/.test(line));
   assert.deepEqual(lines.map((line) => line.includes("used up")), [true, false]);
+});
+
+siteTest("many small indexes together are limited like a large one", LARGE, async (site) => {
+  let nats = await client(site.leader!);
+  for (let i = 0; i < 150; i++) {
+    await create(nats, `S${i}`, BUCKET);
+    for (let key = 0; key < 4; key++) await put(nats, keyOf(key, `S${i}`));
+  }
+  nats = await restartWith(site, SMALL);
+  const { missing } = await nats.api("STREAM.LIST");
+  assert.ok(missing.length > 20 && missing.length < 120, `${missing.length}`);
+  assert.ok(await used(site.leader!, "indexes") < 13 * MB);
+});
+
+siteTest("a channel-backed stream whose message ids do not fit is offline until a purge", LARGE, async (site) => {
+  let nats = await client(site.leader!);
+  await create(nats, "C", { subjects: ["c"] });
+  const publish = (i: number) => put(nats, "c", headers(`Nats-Msg-Id: ${keyOf(i)}`));
+  for (let i = 0; i < 600; i++) await publish(i);
+  nats = await restartWith(site, SMALL);
+  assert.equal((await publish(0)).error?.err_code, 10118);
+  assert.ok(await used(site.leader!, "message_ids") < MB);
+  assert.equal((await nats.api("STREAM.PURGE.C")).purged, 600);
+  assert.equal((await publish(600)).seq, 601);
 });

@@ -42,6 +42,8 @@ export interface SiteOptions {
   readonly streaming?: string;
   /** The memory limit that the servers are told, in bytes. */
   readonly memory?: number;
+  /** What each process takes of it. */
+  readonly ownMemory?: number;
 }
 
 export class MqttSite {
@@ -196,9 +198,19 @@ export class SiteNode {
       this.fatal = reason;
     };
     const usage = () => ({ memory: 0, memoryLimit: site.options.memory, cores: 0, cpu: 0 });
+    const ownMemory = () => site.options.ownMemory ?? 0;
     const { serve, builtIns } = this.program ?? CURRENT;
     serve(this.#options(flags), {
-      system: { clock, random: site.random.fork(), files, network, log, natsLog: log, usage } as unknown as System,
+      system: {
+        clock,
+        random: site.random.fork(),
+        files,
+        network,
+        log,
+        natsLog: log,
+        usage,
+        ownMemory,
+      } as unknown as System,
       registry: builtIns(),
       runtime: "test",
       openFiles: () => ({ open: 0, max: 0 }),
