@@ -10,7 +10,7 @@
  * Invariant: fewer than eight clients, or any number that have stopped reading, delay no publisher.
  */
 import type { Millis } from "../../../protocol/units.ts";
-import { STALLED } from "../output/mod.ts";
+import { readyInTime, STALLED } from "../output/mod.ts";
 import type { Client, ClientHost } from "./client.ts";
 
 /** The sum is computed whenever new buffers have reached this fraction of the limit. */
@@ -24,6 +24,11 @@ const POOL_SHARE = 1 / 2;
 const POLL_INTERVAL: Millis = 10;
 /** A connection to another server carries the messages of many, and Raft's, so it waits only this long after each review. */
 const PEER_TIMEOUT: Millis = 100;
+/**
+ * The runtime completes only about a hundred writes in a turn of the event loop. Input waits for this many turns after each
+ * review, or a busy server would take clients for stalled whose sockets are empty. Turns without writes take no time.
+ */
+const WRITE_TURNS = 32, MANY_WRITES = 64;
 
 type Host = Pick<
   ClientHost,
@@ -48,6 +53,8 @@ export class OutputLimit {
   /** Set while producers wait. */
   #pause: Promise<void> | undefined;
   #isFull = false;
+  /** Whether the last review found much output, for more clients than one turn serves. */
+  #hasManyWrites = false;
   /** Set while reads wait because the output is full. */
   #whileFull: Promise<void> | undefined;
   /** The reads that were admitted in this turn. Their output does not exist yet. */
@@ -86,9 +93,17 @@ export class OutputLimit {
     if (isReviewDue) this.#review();
     else if (!this.#isFull) return;
     const publisher = this.#server.turn.source;
-    if (this.#pause === undefined) return;
-    if (this.#isClient(publisher)) publisher.holdNextFrame(this.#pause);
-    else if (isReviewDue) publisher?.holdNextFrame(this.#pause, PEER_TIMEOUT);
+    if (this.#pause !== undefined && this.#isClient(publisher)) publisher.holdNextFrame(this.#pause);
+    else if (isReviewDue && (this.#hasManyWrites || this.#pause !== undefined)) {
+      publisher?.holdNextFrame(this.#afterWrites());
+    }
+  }
+
+  /** Resolves when the sockets have had their turns, and a pause has ended or lasted as long as a peer waits. */
+  async #afterWrites(): Promise<void> {
+    const { clock } = this.#server;
+    for (let i = 0; i < WRITE_TURNS; i++) await new Promise<void>((resolve) => clock.soon(resolve));
+    if (this.#pause !== undefined) await readyInTime(this.#pause, clock, PEER_TIMEOUT);
   }
 
   /** Returns a promise while no stored message should be read. It may close any client. */
@@ -141,6 +156,7 @@ export class OutputLimit {
     const own = lagging.reduce((sum, { outbox }) => sum + outbox.memory, 0);
     const unshared = lagging.reduce((sum, { outbox }) => sum + Math.max(outbox.memory, outbox.pending), 0);
     payloads.isEnabled = unshared > SHARING * limit;
+    this.#hasManyWrites = payloads.isEnabled && lagging.length >= MANY_WRITES;
     // The sources of shared payloads are garbage, and so are the new buffers if little is pending.
     if (payloads.isEnabled || own * CHECK_DIVISOR <= 2 * limit) server.reclaimIfGrown();
     this.#closeSlowest(lagging, limit, STALLED);

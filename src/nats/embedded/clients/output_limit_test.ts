@@ -14,7 +14,7 @@ class Reader {
   closed = false;
   heldBack: Promise<void> | undefined;
   readonly outbox: Outbox;
-  readonly timeouts: (number | undefined)[] = [];
+  holds = 0;
   readonly got: Buffer[] = [];
   #finish: (() => void) | undefined;
 
@@ -25,8 +25,8 @@ class Reader {
     server.sessions.set(id, this);
   }
 
-  holdNextFrame(ready: Promise<void>, timeout?: number) {
-    this.timeouts.push(timeout);
+  holdNextFrame(ready: Promise<void>) {
+    this.holds++;
     this.heldBack = ready;
   }
 
@@ -117,8 +117,33 @@ Deno.test("another server waits briefly for lagging clients, and not for each me
   server.sessions.delete(route!.id);
   server.turn.source = route;
   for (let i = 0; i < 350; i++) for (const reader of readers) reader.send("", new Uint8Array(1_000));
-  assert.deepEqual([...new Set(route?.timeouts)], [100]);
-  assert.ok(route!.timeouts.length <= 8, `${route?.timeouts.length} times`);
+  assert.ok(route!.holds <= 8, `${route?.holds} times`);
+  const start = server.clock.now();
+  const waited = route!.heldBack!.then(() => server.clock.now() - start);
+  await server.clock.advance(1_000);
+  assert.equal(await waited, 100);
+});
+
+Deno.test("input waits for a runtime that completes few writes in a slow turn", async () => {
+  const server = new Server();
+  const [route, ...readers] = await server.readers(201);
+  server.sessions.delete(route!.id);
+  server.turn.source = route;
+  const turns: (() => void)[] = [];
+  server.clock.soon = (run) => void turns.push(run);
+  for (let sent = 0, next = 0; sent < 300;) {
+    if (route!.heldBack === undefined) {
+      for (; route!.heldBack === undefined && sent < 300; sent++) {
+        for (const reader of readers) reader.send("", new Uint8Array(1_000));
+      }
+      void Promise.resolve(route!.heldBack).then(() => route!.heldBack = undefined);
+      await server.clock.advance(300);
+    }
+    for (let i = 0; i < 20; i++) await readers[next++ % readers.length]!.read(1);
+    for (const run of turns.splice(0)) run();
+    await server.clock.advance(1);
+  }
+  assert.equal(readers.filter(({ closed }) => closed).length, 0);
 });
 
 Deno.test("one lagging client delays no publisher, and clients that have stopped reading are closed first", async () => {

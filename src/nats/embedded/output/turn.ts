@@ -3,7 +3,6 @@
  * batch ends after each read. With several it ends with the event loop's turn, so that their work shares writes.
  */
 import type { Clock } from "../../../ports/clock.ts";
-import type { Millis } from "../../../protocol/units.ts";
 import type { Outbox } from "./outbox.ts";
 
 /** After this many consecutive reads from one connection, it counts as the only busy one. */
@@ -11,8 +10,8 @@ const CHUNKS_WHEN_ALONE = 2;
 
 /** A connection whose input is being processed. */
 export interface Source {
-  /** Defers its next frame until `ready`, or until the timeout. */
-  holdNextFrame(ready: Promise<void>, timeout?: Millis): void;
+  /** Defers its next frame until `ready`, or for as long as a publisher waits at most. */
+  holdNextFrame(ready: Promise<void>): void;
 }
 
 export class Turn {

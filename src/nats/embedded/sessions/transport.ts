@@ -276,8 +276,8 @@ export abstract class Transport<Host extends SessionHost = SessionHost> implemen
   }
 
   /** As {@link heldBack}, also for the frames that are read already. With many subscribers, each causes much output. */
-  holdNextFrame(ready: Promise<void>, timeout?: Millis): void {
-    this.#waitFor ??= readyInTime(ready, this.server.clock, timeout);
+  holdNextFrame(ready: Promise<void>): void {
+    this.#waitFor ??= readyInTime(ready, this.server.clock);
   }
 
   /** Whether the server has stopped reading, so that the peer's silence means nothing. */
