@@ -114,7 +114,8 @@ async function afterShrinking(site: Site, items: readonly Item[]): Promise<strin
   const { deployment } = site;
   site.deployment = { ...deployment, megabytes: 3 * deployment.megabytes };
   const counts = await prepared(site, items);
-  await grow(site, counts);
+  // A stream keeps a million message ids at most, so those are never refused.
+  await grow(site, counts, async () => [...counts].some(([{ name }, count]) => name === "ids" && count >= 1e6));
   await site.kill();
   Object.assign(site, { deployment, peak: 0, stage: `starting with less memory and ${[...counts.values()]}` });
   await site.start();

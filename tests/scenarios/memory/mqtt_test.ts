@@ -91,7 +91,7 @@ siteTest("connections that arrive during a start do not take the room of stored 
   node.kill();
   // Work takes no virtual time otherwise.
   const slowed = [
-    mock.getter(Pauses.prototype, "isDue", () => true),
+    mock.getter(Pauses.prototype, "isDue", () => !node.isImporting),
     mock.method(Pauses.prototype, "pause", () => site.sleep(2)),
   ];
   try {
