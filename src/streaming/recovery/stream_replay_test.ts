@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { asStream } from "../core/mod.ts";
 import { CHANNEL, StreamDriver } from "../../../tests/support/machine/stream_driver.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import { asStream, Machine, recoverState } from "../mod.ts";

@@ -164,3 +164,18 @@ siteTest("an offline store does not pass to another account", ACCOUNTS, async (s
   await startSmall(site);
   assert.match(site.nodes[0]!.fatal!, /"A"/);
 });
+
+siteTest("pending messages count", LARGE, async (site) => {
+  const nats = await client(site.leader!);
+  await fill(nats, "K", 25);
+  await create(nats, "P");
+  await addConsumer(nats, "P", "c", { ack_wait: 3_600e9 });
+  for (let i = 0; i < 200; i++) await put(nats, "P.a");
+  await nats.subscribe("got");
+  await nats.publish("$JS.API.CONSUMER.MSG.NEXT.P.c", "200", { reply: "got" });
+  for (let i = 0; i < 200; i++) await nats.next("P.a");
+  await startSmall(site, true);
+  const { channel } = await admin(await client(site.nodes[0]!), "channel.info", { channel: "$JS.P" });
+  assert.deepEqual([channel.subs_count, channel.stream.name], [1, "P"]);
+  assert.ok(channel.memory > 90_000 && channel.memory < 100_000, `${channel.memory}`);
+});
