@@ -13,6 +13,7 @@ export {
   admitSubscribe,
   admitUnsubscribe,
   askedStart,
+  attachmentOf,
   type Backlog,
   backlogOf,
   type Destination,

@@ -3,7 +3,7 @@ import type { Commit, Journal } from "../../ports/journal.ts";
 import type { StateClass } from "../../protocol/memory_budget.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
 import { isLater } from "../../protocol/units.ts";
-import { MEMORY_OF, memoryOfDefinition, type State } from "../../streaming/mod.ts";
+import { attachmentOf, MEMORY_OF, memoryOfDefinition, type State } from "../../streaming/mod.ts";
 import { type MemoryAdmission, NoMemory } from "./admission.ts";
 
 /** A larger consumer is not needed to drain a stream. */
@@ -12,6 +12,8 @@ const READER_BYTES = 16 * 1024;
 const UPDATE_BYTES = 1024;
 /** The most that a loaded message is taken to add to an index, as a share of its record. The next count corrects it. */
 const INDEX_SHARE = 1 / 2;
+/** STAN clients get this share of the budget whatever the state takes, so that durables can be resumed and drained. */
+const STAN_CLIENTS_MIN = 0.02;
 
 const FREEING: ReadonlySet<Operation["kind"]> = new Set(
   ["purge", "delete channel", "delete consumer", "delete message", "disconnect", "unsubscribe"] as const,
@@ -60,12 +62,16 @@ function isForReader({ kind }: Operation, growth: number): boolean {
   return (kind === "set consumer" || kind === "subscribe" || kind === "connect") && growth <= READER_BYTES;
 }
 
-function growthOf(operation: Operation, { machine: { state }, stored }: CommitDependencies): number {
+function growthOf(operation: Operation, { machine: { state }, stored, admission }: CommitDependencies): number {
   switch (operation.kind) {
-    case "connect":
-      return state.clients.has(operation.clientId) ? 0 : MEMORY_OF.stanClient;
-    case "subscribe":
-      return MEMORY_OF.subscription;
+    case "connect": {
+      const isReserved = MEMORY_OF.stanClient * state.clients.size < STAN_CLIENTS_MIN * admission().budget.capacity;
+      return isReserved || state.clients.has(operation.clientId) ? 0 : MEMORY_OF.stanClient;
+    }
+    case "subscribe": {
+      const channel = state.channels.get(operation.channel);
+      return channel === undefined || attachmentOf(channel, operation) === "adds" ? MEMORY_OF.subscription : 0;
+    }
     case "create channel":
       return stored.has(operation.channel) ? 0 : MEMORY_OF.channel;
     case "set stream":

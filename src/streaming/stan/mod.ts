@@ -17,4 +17,4 @@ export { type Destination, inboxOf, movedTo } from "./moved.ts";
 export { durableOf, sharedDurable, shareDurable } from "./shared_durables.ts";
 export { askedStart, startOf, startTime } from "./start_position.ts";
 export type { Leader } from "./subscription_condition.ts";
-export { positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";
+export { attachmentOf, positionBefore, revoke, subscribe, unsubscribe } from "./subscription_lifecycle.ts";

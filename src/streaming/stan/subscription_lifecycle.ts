@@ -41,23 +41,26 @@ export function subscribe(context: Context, operation: Subscribe, now: Millis): 
   return { kind: "subscribed", subscriptionId: subscription.id, ackInbox: subscription.ackInbox };
 }
 
-/** Why the channel cannot take this subscription: the durable is in use, or there are too many. */
-export function refusalToAttach(
-  channel: Channel,
-  request: Pick<Subscribe, "clientId" | "queueGroup" | "durableName" | "replaceDurable">,
-): Refusal | undefined {
+type Attaching = Pick<Subscribe, "clientId" | "queueGroup" | "durableName" | "replaceDurable">;
+
+/** Returns whether the request resumes a durable, names one that is in use, or adds a subscription. */
+export function attachmentOf(channel: Channel, request: Attaching): "resumes" | "replaces" | "adds" {
   const group = groupOf(channel, request);
   if (group !== undefined) {
-    if (takesPlaceholder(channel, group)) return undefined;
-    if (clientOfShared(channel, group) !== undefined) {
-      return request.replaceDurable ? undefined : refused(Text.duplicateDurable);
-    }
+    if (takesPlaceholder(channel, group)) return "resumes";
+    if (clientOfShared(channel, group) !== undefined) return "replaces";
   } else if (request.durableName !== "") {
     const durable = channel.durables.get(durableKey(request.clientId, channel.name, request.durableName));
-    if (durable !== undefined) {
-      return durable.offline || request.replaceDurable ? undefined : refused(Text.duplicateDurable);
-    }
+    if (durable !== undefined) return durable.offline ? "resumes" : "replaces";
   }
+  return "adds";
+}
+
+/** Why the channel cannot take this subscription: the durable is in use, or there are too many. */
+export function refusalToAttach(channel: Channel, request: Attaching): Refusal | undefined {
+  const attachment = attachmentOf(channel, request);
+  if (attachment === "resumes") return undefined;
+  if (attachment === "replaces") return request.replaceDurable ? undefined : refused(Text.duplicateDurable);
   const { maxSubscriptions } = channel.limits;
   const isFull = maxSubscriptions > 0 && channel.subscriptions.size >= maxSubscriptions;
   return isFull ? refused(Text.tooManySubscriptions) : undefined;
