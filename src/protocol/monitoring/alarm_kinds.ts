@@ -99,7 +99,8 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
     pattern: /^stream .* is offline.*: its index /,
     code: "memory_low",
-    remedy: "Raise the memory limit and restart, or purge or delete that stream. Its messages are intact.",
+    remedy: "Its messages are intact: raise the memory limit or delete other streams, and then restart. " +
+      "A purge or deletion of that stream needs no restart.",
   },
   {
     pattern: /^the disk of node .* is slow/,

@@ -172,6 +172,7 @@ export class MemoryAdmission {
 
   /** A start has loaded `bytes` more, for any stream of any account. Returns whether it may keep them. */
   admitsLoaded(bytes: number): boolean {
+    this.#debit += bytes;
     if ((this.#loadCredit -= bytes) >= 0) return true;
     const room = this.roomAtStart;
     this.#loadCredit = Math.min(room / 4, DEBIT_SHARE * this.budget.capacity);

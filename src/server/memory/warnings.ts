@@ -17,7 +17,9 @@ export function memoryWarnings(budget: MemoryBudget, state: State, isClustered: 
     : state.streams.values().map(({ stream }) => stream).filter(({ isOffline }) => isOffline);
   const more = others.length === 0 ? "" : `, like ${others.length} more`;
   return [
-    ...offline === undefined ? [] : [`${nameOf(offline)} is offline${more}: its index does not fit into the memory`],
+    ...offline === undefined
+      ? []
+      : [`${nameOf(offline)} is offline${more}: its index did not fit into the memory at the start`],
     ...budget.isShort ? [shortageText(budget, state)] : [],
   ];
 }

@@ -132,7 +132,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
     memory.invalidate();
     return deps.log.error(
       `Stream "${stream.config.name}" is offline, because its index does not fit into the memory. Its messages are ` +
-        "intact: restart the server with more memory, or purge or delete the stream",
+        "intact: restart the server with more memory or after deleting other streams, or purge or delete the stream",
     );
   }
   if (replay === undefined) return;

@@ -124,6 +124,14 @@ Deno.test("another server waits briefly for lagging clients, and not for each me
   assert.equal(await waited, 100);
 });
 
+Deno.test("input yields to the writes of many clients before they lag", async () => {
+  const server = new Server();
+  const [publisher, ...readers] = await server.readers(101);
+  server.turn.source = publisher;
+  for (const reader of readers) reader.send("", payloadOf(0, 100_000));
+  assert.deepEqual([publisher!.holds > 0, server.output.pause], [true, undefined]);
+});
+
 Deno.test("input waits for a runtime that completes few writes in a slow turn", async () => {
   const server = new Server();
   const [route, ...readers] = await server.readers(201);
@@ -137,11 +145,10 @@ Deno.test("input waits for a runtime that completes few writes in a slow turn", 
         for (const reader of readers) reader.send("", new Uint8Array(1_000));
       }
       void Promise.resolve(route!.heldBack).then(() => route!.heldBack = undefined);
-      await server.clock.advance(300);
     }
-    for (let i = 0; i < 20; i++) await readers[next++ % readers.length]!.read(1);
+    for (let i = 0; i < 25; i++) await readers[next++ % readers.length]!.read(1);
     for (const run of turns.splice(0)) run();
-    await server.clock.advance(1);
+    await server.clock.advance(100);
   }
   assert.equal(readers.filter(({ closed }) => closed).length, 0);
 });

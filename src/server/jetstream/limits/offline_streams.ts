@@ -9,8 +9,8 @@ import type { ApiOperation, ApiOperations } from "../api/api.ts";
 export const STREAM_OFFLINE: ApiError = {
   code: 500,
   err_code: 10118,
-  description: "stream is offline: its index does not fit into the memory; " +
-    "purge or delete it, or restart the server with more memory",
+  description: "stream is offline: its index did not fit into the memory at the start; " +
+    "restart the server with more memory or after deleting other streams, or purge or delete it",
 };
 
 export const OFFLINE_STATUS = "500 Stream Offline";
