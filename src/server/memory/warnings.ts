@@ -1,7 +1,7 @@
 /** Tells the operator that memory is short, and what takes it. The texts can name any account's streams. */
 import { formatBytes } from "../../protocol/measures.ts";
 import type { MemoryBudget } from "../../protocol/memory_budget.ts";
-import { memoryOfMessages, type State, type Stream } from "../../streaming/mod.ts";
+import { MEMORY_OF, memoryOfMessages, type State, type Stream } from "../../streaming/mod.ts";
 
 /** An item or a stream is named if it takes this share of what is in use. */
 const NAMED_SHARE = 0.1;
@@ -29,8 +29,8 @@ export function shortageText({ state, clients, capacity, items }: MemoryBudget, 
   const parts = Object.entries(items).filter(([, bytes]) => bytes >= NAMED_SHARE * used).sort((a, b) => b[1] - a[1])
     .map(([item, bytes]) => `${item.replace("_", " ")} ${formatBytes(bytes)}`);
   let largest: Stream | undefined, most = NAMED_SHARE * used;
-  for (const { stream } of streams.values()) {
-    const bytes = memoryOfMessages(stream);
+  for (const { stream, consumers } of streams.values()) {
+    const bytes = memoryOfMessages(stream) + (MEMORY_OF.subscription + MEMORY_OF.consumer) * consumers.size;
     if (bytes > most) [largest, most] = [stream, bytes];
   }
   return `the memory budget is almost used up, with ${formatBytes(used)} of ${formatBytes(capacity)}: ` +

@@ -1,7 +1,7 @@
 /** A cluster whose members have different or lowered memory limits. */
 import assert from "node:assert/strict";
 import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { BUCKET, client, create, fillKeys, keyOf, LARGE, MB, put, SMALL } from "./support.ts";
+import { addConsumer, BUCKET, client, create, fillKeys, keyOf, LARGE, MB, put, SMALL } from "./support.ts";
 import "../../../src/server/admin/mod.ts";
 
 const CLUSTER = { ...LARGE, nodes: 3 } as const;
@@ -128,4 +128,14 @@ siteTest("a forced membership deletes an oversized stream, and keeps the others"
   assert.equal(await force(last, "$JS.K"), "");
   await last.restart();
   assert.deepEqual((await (await client(last)).api("STREAM.NAMES")).streams, ["A"]);
+});
+
+siteTest("a node names the stream whose consumers exceed its memory before it loads them", CLUSTER, async (site) => {
+  await restart(site, site.nodes, LARGE);
+  const nats = await client(site.leader!), node = site.followers[0]!;
+  for (const name of ["A", "K"]) await create(nats, name, BUCKET);
+  for (let i = 0; i < 140; i++) await addConsumer(nats, "K", `c${i}`, { metadata: { a: "x".repeat(120_000) } });
+  while (node.log.count(/took snapshot \d+ of 16\d{6} /) === 0) await put(nats, "A.large", "", "x".repeat(900_000));
+  await restart(site, [node], SMALL);
+  assert.equal(node.log.count(/stream "K" takes the most.*-cluster_force_delete '\$JS.K'/), 1);
 });

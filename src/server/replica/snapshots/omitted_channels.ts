@@ -3,13 +3,15 @@ import type { Omissions } from "../../../ports/replica.ts";
 import { type MemoryBudget, NODE_COPIES } from "../../../protocol/memory_budget.ts";
 import type { Operation } from "../../../protocol/operations/operations.ts";
 import type { Awaitable } from "../../../protocol/units.ts";
-import { type ChannelSnapshot, decodeSnapshot } from "../../../streaming/mod.ts";
+import { type ChannelSnapshot, decodeSnapshot, MEMORY_OF } from "../../../streaming/mod.ts";
 import type { Recorder } from "../recorder.ts";
 
 /** What a loaded subject takes beyond its name, and a loaded message or message id for each byte of its numbers. */
 const SUBJECT_BYTES = 60, NUMBER_FACTOR = 3;
 /** The estimate is rough, and must not report a state that was admitted. */
 const OVERSIZE = 1.25;
+/** The most memory for one byte of a snapshot, which an empty channel takes. */
+const BYTES_PER_BYTE = MEMORY_OF.channel / 16;
 const LINE_FEED = 10;
 
 export class OmittedChannels implements Omissions {
@@ -23,8 +25,8 @@ export class OmittedChannels implements Omissions {
   }
 
   oversizedIn(snapshot: Uint8Array): string | undefined {
-    const allowed = OVERSIZE * (this.#memory?.capacity ?? Infinity) / NODE_COPIES;
-    if (snapshot.length * SUBJECT_BYTES < allowed) return undefined;
+    const allowed = OVERSIZE * (this.#memory?.capacity ?? Infinity);
+    if (snapshot.length * BYTES_PER_BYTE < allowed) return undefined;
     const sizes = decodeSnapshot(snapshot).channels.map((each) => ({ name: each.name, bytes: memoryOf(each) }));
     if (sizes.reduce((sum, { bytes }) => sum + bytes, 0) <= allowed) return undefined;
     return sizes.reduce((largest, each) => each.bytes > largest.bytes ? each : largest).name;
@@ -49,7 +51,14 @@ export class OmittedChannels implements Omissions {
   }
 }
 
-function memoryOf({ streams: [stream] }: ChannelSnapshot): number {
+function memoryOf(channel: ChannelSnapshot): number {
+  const { streams, subscriptions, groups } = channel;
+  let bytes = MEMORY_OF.channel + MEMORY_OF.stream * streams.length + MEMORY_OF.subscription * subscriptions.length;
+  for (const { consumers } of groups) for (const { config } of consumers) bytes += MEMORY_OF.consumer + config.length;
+  return bytes + NODE_COPIES * memoryOfMessages(channel);
+}
+
+function memoryOfMessages({ streams: [stream] }: ChannelSnapshot): number {
   let bytes = 0;
   for (const { ids, times } of stream?.ids ?? []) bytes += ids.length + NUMBER_FACTOR * times.length;
   for (const { subjects, messages } of stream?.indexes ?? []) {
