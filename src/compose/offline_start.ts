@@ -30,7 +30,7 @@ export async function startOffline(
   const { memory: budget, clock, log } = system;
   // A node cannot delete on its own, and nobody reaches a server without NATS.
   if (cluster.clustered || partitioning || !bus.connected) return undefined;
-  if (budget === undefined || budget.roomForDefinitions === Infinity) return undefined;
+  if (budget === undefined || budget.pool === Infinity) return undefined;
   const survey = await store.survey?.();
   // The recovery refuses another cluster's store, and no client may connect before an import.
   if (survey?.info.clusterId !== clusterId || importer?.isDue(survey.info)) return undefined;

@@ -73,9 +73,6 @@ export const SHORT_SHARE = 0.2;
 /** A start loads this share of the budget in any case, and more until the process has this share of its limit. */
 const START_MIN = 0.92, PROCESS_MAX = 0.85;
 
-/** What a standalone server takes without state, clients or buffers. */
-const IDLE_BASE = 44 * MB;
-
 /** What a node tells its leader, which knows the state. In bytes. */
 export interface MemoryReport {
   readonly capacity: number;
@@ -189,11 +186,6 @@ export class MemoryBudget implements MemoryReport {
 
   get #freeAtStart(): number {
     return this.#limit * PROCESS_MAX - (this.#process.ownMemory?.() ?? 0);
-  }
-
-  /** What a standalone server's channels, consumers and pending messages may take at a start. It exceeds the budget. */
-  get roomForDefinitions(): number {
-    return Math.max(this.pool, this.#limit - IDLE_BASE);
   }
 
   /** The state that grows with a stream's messages, as a node counts it. */

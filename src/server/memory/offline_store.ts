@@ -14,7 +14,7 @@ import { channelLabel, streamLabel } from "../../protocol/channel_labels.ts";
 import { accountOfChannel } from "../../protocol/jetstream/account_channels.ts";
 import { STREAM_KEY } from "../../protocol/jetstream/core.ts";
 import { formatBytes } from "../../protocol/measures.ts";
-import type { MemoryBudget } from "../../protocol/memory_budget.ts";
+import { emptyStateMemory, type MemoryBudget } from "../../protocol/memory_budget.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { MEMORY_OF, memoryOfRecord } from "../../streaming/mod.ts";
 
@@ -37,7 +37,7 @@ export interface OfflineChannel {
 }
 
 export interface OfflineDependencies {
-  readonly budget: Pick<MemoryBudget, "roomForDefinitions" | "reclaim">;
+  readonly budget: Pick<MemoryBudget, "pool" | "reclaim" | "setState">;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -58,7 +58,7 @@ export async function offlineStoreOf(
   const channels = new Map<string, OfflineChannel>();
   // A store that is far from the limit is not read twice.
   for (const name of survey.channels) {
-    if (most <= budget.roomForDefinitions) break;
+    if (most <= budget.pool) break;
     const channel = measure(survey, name);
     if (channel === undefined) return undefined;
     channels.set(name, channel);
@@ -66,7 +66,7 @@ export async function offlineStoreOf(
     budget.reclaim();
     if (pauses.isDue) await pauses.pause();
   }
-  return most <= budget.roomForDefinitions ? undefined : new OfflineStore(survey, channels, deps);
+  return most <= budget.pool ? undefined : new OfflineStore(survey, channels, deps);
 }
 
 /** Returns `undefined` for a wrong encryption key, which the recovery reports. */
@@ -110,8 +110,9 @@ export class OfflineStore {
 
   /** For the operator. It names no account's stream. */
   get description(): string {
+    if (this.#delay === FITS_WAIT) return "the store fits into the memory now, and is about to be loaded";
     return `the store is offline: its streams, channels and consumers need about ${formatBytes(this.#memory)} of ` +
-      `memory, and ${formatBytes(this.#deps.budget.roomForDefinitions)} are available`;
+      `memory, and ${formatBytes(this.#deps.budget.pool)} are available`;
   }
 
   /** Resolves when the recovery is due, or after {@link end}. No deletion is in flight then. */
@@ -158,12 +159,14 @@ export class OfflineStore {
   }
 
   get #delay(): Millis {
-    const share = this.#memory / this.#deps.budget.roomForDefinitions;
+    const share = this.#memory / this.#deps.budget.pool;
     return share <= 1 ? FITS_WAIT : share <= 2 ? DOUBTFUL_WAIT : HOPELESS_WAIT;
   }
 
   #restartWait(): void {
-    const { clock } = this.#deps;
+    const { clock, budget } = this.#deps;
+    // Clients must leave room for what will be loaded.
+    budget.setState({ ...emptyStateMemory(), streams: this.#memory });
     this.#cancelWait();
     if (!this.#isEnding) this.#cancelWait = clock.wakeAt(clock.now() + this.#delay, () => this.end());
   }

@@ -115,6 +115,15 @@ siteTest("a deletion on a full disk survives a power loss", LARGE, async (site) 
   assert.equal(site.leader!.log.count(/^ERR/), 0);
 });
 
+siteTest("connections leave room for an offline store", LARGE, async (site) => {
+  await shrink(site);
+  await Promise.all(Array.from({ length: 300 }, () => site.nodes[0]!.dial(4222)));
+  await site.sleep(100);
+  site.awaitsImports = true;
+  const { connections } = await site.nodes[0]!.page("/varz");
+  assert.ok(connections > 50 && connections < 150, `${connections}`);
+});
+
 siteTest("a stop loads nothing of an offline store", LARGE, async (site) => {
   await shrink(site);
   const start = site.clock.now();
@@ -126,7 +135,7 @@ siteTest("a stop loads nothing of an offline store", LARGE, async (site) => {
 siteTest("deleted consumers do not count", LARGE, async (site) => {
   const nats = await client(site.leader!);
   await fill(nats, "K", 25);
-  for (let i = 0; i < 8; i++) await nats.api(`CONSUMER.DELETE.K.c${i}`);
+  for (let i = 0; i < 12; i++) await nats.api(`CONSUMER.DELETE.K.c${i}`);
   await startSmall(site);
   assert.ok(await untilLoaded(site) < 5);
 });
