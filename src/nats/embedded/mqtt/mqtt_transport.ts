@@ -26,7 +26,7 @@ const LINGER_TIME: Millis = 1_000;
 
 export const NO_BROKER: Refusal = {
   reason: Reason.busy,
-  text: 'no MQTT broker replies: the cluster needs a leader, routes between its nodes, and "mqtt" on each of them',
+  text: 'no MQTT broker replies: run "doctor". A cluster needs a leader, routes between its nodes, and "mqtt" on each',
 };
 
 /** These conditions pass, so they only close: MQTT.js gives up at a refusal, and mosquitto_sub at a DISCONNECT. */
