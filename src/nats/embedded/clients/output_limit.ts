@@ -9,8 +9,9 @@
  *
  * Invariant: fewer than eight clients, or any number that have stopped reading, delay no publisher.
  */
+import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
-import { readyInTime, STALLED } from "../output/mod.ts";
+import { LARGE_SLAB, readyInTime, STALLED } from "../output/mod.ts";
 import type { Client, ClientHost } from "./client.ts";
 
 /** The sum is computed whenever new buffers have reached this fraction of the limit. */
@@ -22,6 +23,8 @@ const LONG_STALLED: Millis = 5_000;
 /** The share of the budget's pool that `max_pending` can claim. The rest is for input, read caches and garbage. */
 const POOL_SHARE = 1 / 2;
 const POLL_INTERVAL: Millis = 10;
+/** The buffers of a fan-out are freed this long after it. */
+const REUSE_TIME: Millis = 1_000;
 /** A connection to another server carries the messages of many, and Raft's, so it waits only this long after each review. */
 const PEER_TIMEOUT: Millis = 100;
 /**
@@ -55,6 +58,8 @@ export class OutputLimit {
   #isFull = false;
   /** Whether the last review found much output, for more clients than one turn serves. */
   #hasManyWrites = false;
+  /** Set while the buffers of a fan-out are kept for reuse. */
+  #cancelReuse: Cancel | undefined;
   /** Set while reads wait because the output is full. */
   #whileFull: Promise<void> | undefined;
   /** The reads that were admitted in this turn. Their output does not exist yet. */
@@ -157,6 +162,7 @@ export class OutputLimit {
     const unshared = lagging.reduce((sum, { outbox }) => sum + Math.max(outbox.memory, outbox.pending), 0);
     payloads.isEnabled = unshared > SHARING * limit;
     this.#hasManyWrites = payloads.isEnabled && lagging.length >= MANY_WRITES;
+    this.#reuseBuffers(own + payloads.bytes);
     // The sources of shared payloads are garbage, and so are the new buffers if little is pending.
     if (payloads.isEnabled || own * CHECK_DIVISOR <= 2 * limit) server.reclaimIfGrown();
     this.#closeSlowest(lagging, limit, STALLED);
@@ -166,6 +172,21 @@ export class OutputLimit {
       if (!this.#isCrowded) this.#pause = undefined;
       return this.#pause === undefined;
     });
+  }
+
+  /** If every client can have a large buffer, a fan-out reuses them within the room that the `held` bytes leave. */
+  #reuseBuffers(held: number): void {
+    const { slabs, sessions, clock } = this.#server;
+    const { limit } = this;
+    if (this.#hasManyWrites) {
+      this.#cancelReuse?.();
+      this.#cancelReuse = clock.wakeAt(clock.now() + REUSE_TIME, () => {
+        this.#cancelReuse = undefined;
+        slabs.keepSpare(0);
+      });
+    }
+    const isReusing = this.#cancelReuse !== undefined && sessions.size * LARGE_SLAB < PAUSING * limit;
+    slabs.keepSpare(isReusing ? Math.max(0, FULL * limit - held) : 0);
   }
 
   /** Whether the clients that keep reading have so much to read that nothing should be added. */

@@ -5,7 +5,7 @@ import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { MemoryBudget } from "../../../protocol/memory_budget.ts";
-import { Outbox, Slabs } from "../output/mod.ts";
+import { LARGE_SLAB, Outbox, Slabs } from "../output/mod.ts";
 import { OutputLimit } from "./output_limit.ts";
 
 const LIMIT = 8_000_000, MB = 1024 * 1024;
@@ -130,6 +130,26 @@ Deno.test("input yields to the writes of many clients before they lag", async ()
   server.turn.source = publisher;
   for (const reader of readers) reader.send("", payloadOf(0, 100_000));
   assert.deepEqual([publisher!.holds > 0, server.output.pause], [true, undefined]);
+});
+
+Deno.test("a fan-out reuses large buffers if each client can have one, and frees them afterwards", async () => {
+  for (const [outputMemory, isReused] of [[32 * MB, true], [16 * MB, false]] as const) {
+    const server = Object.assign(new Server(), { outputMemory });
+    const readers = await server.readers(150);
+    const seen = new Set<Uint8Array>();
+    const newLargeBuffers = async () => {
+      const before = seen.size;
+      for (let i = 0; i < 10; i++) for (const reader of readers) reader.send("", new Uint8Array(1_000));
+      for (const { outbox: { buffer } } of readers) if (buffer.length === LARGE_SLAB) seen.add(buffer);
+      for (const reader of readers) await reader.read();
+      return seen.size - before;
+    };
+    assert.equal(await newLargeBuffers() === 150, isReused);
+    if (!isReused) continue;
+    assert.equal(await newLargeBuffers(), 0);
+    await server.clock.advance(1_000);
+    assert.ok(await newLargeBuffers() > 75);
+  }
 });
 
 Deno.test("input waits for a runtime that completes few writes in a slow turn", async () => {

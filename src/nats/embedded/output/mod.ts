@@ -7,7 +7,7 @@ export { caughtUp, type Consumer, isFarBehind, readyInTime, slowDown, uncrowded 
 export { drain } from "./drain.ts";
 export { Outbox, STALLED } from "./outbox.ts";
 export { PeerOutput } from "./peer_output.ts";
-export { Slabs } from "./slabs.ts";
+export { LARGE_SLAB, Slabs } from "./slabs.ts";
 export { type Recipients, StoredReads } from "./stored_reads.ts";
 export { Turn } from "./turn.ts";
 export { SHARED_FROM, type SharedPayload, SharedPayloads } from "./shared_payloads.ts";

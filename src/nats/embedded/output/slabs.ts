@@ -9,7 +9,7 @@ export const LARGE_SLAB = 64 * 1024;
 
 const MAX_SPARE_SMALL = 512;
 const MAX_SPARE_LARGE = 64;
-/** Spare buffers are never freed, so the large ones take at most this share of the pool. */
+/** These spare buffers are never freed, so the large ones take at most this share of the pool. */
 const SPARE_SHARE = 1 / 32;
 
 export class Slabs {
@@ -18,25 +18,33 @@ export class Slabs {
   readonly payloads = new SharedPayloads();
   readonly #small: Uint8Array[] = [];
   readonly #large: Uint8Array[] = [];
-  readonly #maxSpareLarge: number;
+  readonly #usualSpareLarge: number;
+  #maxSpareLarge: number;
 
   /** `pool` is that of the memory budget. */
   constructor(pool = Infinity) {
-    this.#maxSpareLarge = Math.min(MAX_SPARE_LARGE, SPARE_SHARE * pool / LARGE_SLAB);
+    this.#maxSpareLarge = this.#usualSpareLarge = Math.min(MAX_SPARE_LARGE, SPARE_SHARE * pool / LARGE_SLAB);
   }
 
   /** Returns a buffer of at least `size` bytes with arbitrary content. */
   take(size: number): Uint8Array {
-    // A shortage is reviewed only after allocations.
-    if (size <= SMALL_SLAB && this.isShort) this.allocated += SMALL_SLAB;
+    // A shortage is reviewed only after allocations, so these count as such.
+    if (size <= SMALL_SLAB && this.payloads.isEnabled) this.allocated += SMALL_SLAB;
     if (size <= SMALL_SLAB) return this.#small.pop() ?? new Uint8Array(SMALL_SLAB);
+    if (size <= LARGE_SLAB && this.#large.length > this.#usualSpareLarge) this.allocated += LARGE_SLAB;
     if (size <= LARGE_SLAB) return this.#large.pop() ?? this.#allocate(LARGE_SLAB);
     return this.#allocate(size);
   }
 
   /** Whether much output waits, so that it must not be held in buffers that are mostly empty. */
   get isShort(): boolean {
-    return this.payloads.isEnabled;
+    return this.payloads.isEnabled && this.#maxSpareLarge === this.#usualSpareLarge;
+  }
+
+  /** Keeps up to `bytes` of further large buffers for reuse, and frees those beyond. */
+  keepSpare(bytes: number): void {
+    this.#maxSpareLarge = this.#usualSpareLarge + Math.floor(bytes / LARGE_SLAB);
+    this.#large.splice(this.#maxSpareLarge);
   }
 
   #allocate(size: number): Uint8Array {
