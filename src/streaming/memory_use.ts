@@ -8,9 +8,12 @@ import type { Outcome } from "../protocol/operations/outcomes.ts";
 
 /** In bytes. Each includes what the server and the store keep for it. */
 export const MEMORY_OF = {
-  channel: 12_000,
+  /** While it is written. Its open files also take memory in the kernel. */
+  channel: 19_000,
+  /** What a start needs for a channel without a stream. */
+  idleChannel: 12_000,
   /** Beyond its channel. */
-  stream: 13_000,
+  stream: 6_000,
   stanClient: 1_500,
   subscription: 2_000,
   /** Beyond its subscription. */

@@ -10,9 +10,10 @@
  * compares the budget's figures with the growth of the process, which takes two idle periods per item. `shrunk` starts a
  * standalone server on what it has stored with three times the memory, and deletes the streams.
  */
+import { MEMORY_OF } from "../../src/streaming/mod.ts";
 import { MB, sleep } from "./growth/usage.ts";
 import { BURSTS } from "./limits/bursts.ts";
-import { type Item, ITEMS, keyOf } from "./limits/items.ts";
+import { deleteChannel, type Item, ITEMS, keyOf } from "./limits/items.ts";
 import { type Deployment, PATIENCE, Site } from "./limits/site.ts";
 
 const SIZES = { "64": [1, 64], "128": [1, 128], "cluster": [3, 128] } as const;
@@ -124,6 +125,8 @@ async function afterShrinking(site: Site, items: readonly Item[]): Promise<strin
   // The MQTT broker reads its sessions for its first client at the latest.
   await Promise.race([ITEMS.find(({ name }) => name === "mqtt")!.add(site, 0), sleep(10_000)]);
   site.disconnect();
+  const [, channels = 0] = [...counts].find(([{ name }]) => name === "channels") ?? [];
+  for (let i = 0; i < channels; i++) await deleteChannel(site, `channel.${i}`);
   await site.until(async () => {
     const { streams } = await api("STREAM.NAMES");
     for (const name of streams ?? []) await api(`STREAM.DELETE.${name}`);
@@ -157,8 +160,10 @@ async function estimateOf(site: Site, [item]: readonly Item[]): Promise<string> 
   // The budget includes the copy that a start, or the installation of a snapshot, needs.
   const isIndex = ["keys", "messages", "ids", "schedules"].includes(item!.name);
   const copies = item!.name === "pending" || (isIndex && site.deployment.nodes > 1) ? 2 : 1;
+  // It also includes the buffers and open files of a channel that is written.
+  const idleShare = item!.name === "channels" ? MEMORY_OF.idleChannel / MEMORY_OF.channel : 1;
   const text = `estimated ${estimated} B, measured ${measured} B (peak ${site.peak | 0} MB)`;
-  if (Math.abs(estimated! / copies / measured! - 1) > ESTIMATE_ERROR) throw new Error(text);
+  if (Math.abs(estimated! * idleShare / copies / measured! - 1) > ESTIMATE_ERROR) throw new Error(text);
   return text;
 }
 

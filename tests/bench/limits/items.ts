@@ -2,6 +2,7 @@
 import { Buffer } from "node:buffer";
 import { headers, type MsgHdrs } from "@nats-io/transport-node";
 import { generate, type Packet } from "mqtt-packet";
+import { ConnectRequest, PubAck, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
 import { repeat } from "../growth/client.ts";
 import { close, type Site } from "./site.ts";
 import { sleep } from "../growth/usage.ts";
@@ -20,6 +21,7 @@ export interface Item {
 }
 
 const TIMEOUT = { timeout: 120_000 };
+const stanClients = new WeakMap<object, Promise<string>>();
 const encoder = new TextEncoder();
 
 /** Returns `false` if the request is refused for memory, and throws for any other error. */
@@ -41,6 +43,11 @@ function api(site: Site, operation: string, request: object = {}): Promise<boole
 
 function createStream(site: Site, name: string, config: object = {}): Promise<boolean> {
   return api(site, `STREAM.CREATE.${name}`, { name, subjects: [`${name}.>`], ...config });
+}
+
+export async function deleteChannel({ nats }: Site, channel: string): Promise<boolean> {
+  const request = JSON.stringify({ channel, offline: true });
+  return !("error" in (await nats.request("_STAN.admin.test-cluster.channel.rm", request, TIMEOUT)).json<object>());
 }
 
 /** 30 bytes. */
@@ -123,6 +130,22 @@ function connected(name: string, step: number, add: Item["add"]): Item {
   return { name, step, isStored: false, add, free: async (site) => site.disconnect() };
 }
 
+/** Publishes to a STAN channel, as a client that replies to heartbeats. */
+async function stanAccepts({ nats }: Site, channel: string): Promise<boolean> {
+  const ask = async (subject: string, request: Uint8Array) => (await nats.request(subject, request, TIMEOUT)).data;
+  const register = async (clientId: string) => {
+    nats.subscribe(clientId, { callback: (_, heartbeat) => void heartbeat.respond() });
+    await ask("_STAN.discover.test-cluster", ConnectRequest.encode({ clientId, heartbeatInbox: clientId }));
+    return clientId;
+  };
+  if (!stanClients.has(nats)) stanClients.set(nats, register(crypto.randomUUID()));
+  const message = { clientId: await stanClients.get(nats)!, guid: crypto.randomUUID(), subject: channel };
+  const request = PubMsg.encode({ ...message, data: new Uint8Array(1_000) });
+  const { error } = PubAck.decode(await ask(`_STAN.pub.test-cluster.${channel}`, request));
+  if (error !== "" && !/insufficient memory/.test(error)) throw new Error(error);
+  return error === "";
+}
+
 const PENDING_STEP = 2_000, PENDING_MESSAGES = 20_000;
 
 export const ITEMS: readonly Item[] = [
@@ -141,6 +164,11 @@ export const ITEMS: readonly Item[] = [
     add: (site, from) =>
       all(from, 20, async (i) => await createStream(site, `S${i}`) && await accepts(site, `S${i}.a`, "1")),
     free: (site) => all(0, 60, (i) => api(site, `STREAM.DELETE.S${i}`).catch(() => true)),
+  },
+  {
+    ...{ name: "channels", step: 20, isStored: true },
+    add: (site, from) => all(from, 20, (i) => stanAccepts(site, `channel.${i}`)),
+    free: (site) => all(0, 60, (i) => deleteChannel(site, `channel.${i}`)),
   },
   {
     ...{ name: "consumers", step: 50, isStored: true },

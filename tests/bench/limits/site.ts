@@ -146,7 +146,7 @@ export class Site {
       mqtt { listen: "${address(MQTT)}", max_sessions: 10000000, max_retained_messages: 10000000
         ${tls} }
       ${nodes === 1 ? "" : `cluster { name: site, listen: "${address(ROUTE)}", routes: [${routes}] }`}
-      ${nodes === 1 ? "" : `streaming { ${cluster} }`}`;
+      streaming { store_limits { max_channels: 0 }, ${nodes === 1 ? "" : cluster} }`;
   }
 }
 
