@@ -135,7 +135,12 @@ async function stanAccepts({ nats }: Site, channel: string): Promise<boolean> {
   const ask = async (subject: string, request: Uint8Array) => (await nats.request(subject, request, TIMEOUT)).data;
   const register = async (clientId: string) => {
     nats.subscribe(clientId, { callback: (_, heartbeat) => void heartbeat.respond() });
-    await ask("_STAN.discover.test-cluster", ConnectRequest.encode({ clientId, heartbeatInbox: clientId }));
+    await ask("_STAN.discover.test-cluster", ConnectRequest.encode({ clientId, heartbeatInbox: clientId })).catch(
+      (error) => {
+        stanClients.delete(nats);
+        throw error;
+      },
+    );
     return clientId;
   };
   if (!stanClients.has(nats)) stanClients.set(nats, register(crypto.randomUUID()));
