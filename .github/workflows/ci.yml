@@ -32,7 +32,7 @@ jobs:
       # Git refuses root a repository that another user owns.
       - run: sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
       # Root installs the databases, and the tests need it for network namespaces, mounts and cgroups.
-      - run: sudo env "PATH=$PATH" CI=true bash .ci/run
+      - run: sudo env "PATH=$PATH" CI=true bash .ci/run --full
 
   # The suites that `deno task test:platforms` runs under emulation, on the real systems.
   platforms:
