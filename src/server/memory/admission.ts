@@ -176,7 +176,11 @@ export class MemoryAdmission {
     if ((this.#loadCredit -= bytes) >= 0) return true;
     const room = this.roomAtStart;
     this.#loadCredit = Math.min(room / 4, DEBIT_SHARE * this.budget.capacity);
-    return room >= 0;
+    if (room >= 0) return true;
+    // The budget counts each STAN channel as written, which a start does not need.
+    const { budget, machine: { state: { channels, streams } } } = this.#deps;
+    const unused = (MEMORY_OF.channel - MEMORY_OF.idleChannel) * (channels.size - streams.size);
+    return budget.state - unused <= budget.pool && budget.admitsStored(0, 0);
   }
 
   /** Counts the state, unless the last count is younger than `age`. Returns whether it has. */

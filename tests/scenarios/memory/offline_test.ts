@@ -1,5 +1,6 @@
 /** A standalone server that starts with less memory than its store needs. */
 import assert from "node:assert/strict";
+import { ConnectRequest, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
 import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import type { NatsWire } from "../../support/nats/nats_wire.ts";
 import { addConsumer, BUCKET, client, create, headers, keyOf, LARGE, MB, put, SMALL, used } from "./support.ts";
@@ -123,4 +124,21 @@ siteTest("a channel-backed stream whose message ids do not fit is offline until 
   assert.ok(await used(site.leader!, "message_ids") < MB);
   assert.equal((await nats.api("STREAM.PURGE.C")).purged, 600);
   assert.equal((await publish(600)).seq, 601);
+});
+
+const MANY_CHANNELS = { ...LARGE, config: `${LARGE.config}, streaming { store_limits { max_channels: 0 } }` };
+
+siteTest("idle channels that fit leave a small stream online", MANY_CHANNELS, async (site) => {
+  let nats = await client(site.leader!);
+  await create(nats, "K", BUCKET);
+  await put(nats, keyOf(0));
+  await nats.subscribe("stan");
+  const ask = (subject: string, request: Uint8Array) =>
+    nats.publish(subject, request, { reply: "stan" }).then(() => nats.next("stan"));
+  await ask("_STAN.discover.test-cluster", ConnectRequest.encode({ clientId: "me", heartbeatInbox: "hb" }));
+  for (let i = 0; i < 900; i++) {
+    await ask(`_STAN.pub.test-cluster.c${i}`, PubMsg.encode({ clientId: "me", guid: `g${i}`, subject: `c${i}` }));
+  }
+  nats = await restartWith(site, { ...MANY_CHANNELS, memory: SMALL.memory });
+  assert.equal((await nats.api("STREAM.INFO.K")).state?.messages, 1);
 });
