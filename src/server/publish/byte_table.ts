@@ -21,6 +21,10 @@ export class ByteTable<T> {
     this.#limit = limit;
   }
 
+  get size(): number {
+    return this.#size;
+  }
+
   get(buffer: Uint8Array, start: number, end: number): T | undefined {
     const last = this.#last;
     if (last !== undefined && sameBytes(last.key, 0, last.key.length, buffer, start, end)) return last.value;

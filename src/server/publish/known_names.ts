@@ -9,6 +9,8 @@ import { ByteTable } from "./byte_table.ts";
 
 /** The size of each cache. */
 const TABLE_ENTRIES = 65_536;
+/** The cached names without a channel. */
+const SPARE_NAMES = 256;
 
 export interface KnownClient {
   readonly id: Uint8Array;
@@ -32,6 +34,8 @@ export class KnownNames {
     if (!isChannelName(channel) || isAccountChannel(channel)) return undefined;
     // STAN clients cannot publish to an indexed stream.
     if (isIndexed(this.#machine.state.channels.get(channel))) return undefined;
+    // The names of refused and deleted channels must not accumulate.
+    if (this.#channels.size > this.#machine.state.channels.size + SPARE_NAMES) this.#channels.clear();
     this.#channels.add(buffer, start, end, channel);
     return channel;
   }

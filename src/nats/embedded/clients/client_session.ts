@@ -300,7 +300,7 @@ export class ClientSession extends Client {
     // The first two bytes are checked first, to avoid making a string of every subject.
     const reserved = buffer[subjectStart] === 95 && buffer[subjectStart + 1] === 71 &&
       message.subjectText.startsWith("_GR_.");
-    if (reserved || this.permissions?.mayPublish(message, this.account.domainPrefix) === false) {
+    if (reserved || this.permissions?.mayPublish(message, this.account.domainPrefix, this.server.memory) === false) {
       this.#violated("Publish", () => byteText`Subject ${quoted(message.subjectText)}`);
       return this.#refusePublish(`Permissions Violation for Publish to ${quoted(message.subjectText)}`, trace);
     }

@@ -1,5 +1,5 @@
 /** What a client may publish, subscribe to and receive: the permissions and limits of its user, in terms of topics. */
-import { bytesOf, type ByteText, byteTextIn, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
+import { bytesOf, type ByteText, byteTextIn, byteTextOf, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import {
   type Content,
   type Delivery,
@@ -46,7 +46,10 @@ export function admitMessage(user: User, names: Names, name: Name, content: Cont
     return refusal(Reason.notAuthorized, name, "is reserved");
   }
   const { permissions } = user;
-  if (permissions?.mayPublishTo(mapped.byteText) === false && !permissions.mayReply(mapped.byteText)) {
+  if (
+    permissions?.mayPublishTo(mapped.byteText, NO_BYTES, user.server.memory) === false &&
+    !permissions.mayReply(mapped.byteText)
+  ) {
     return refusal(Reason.notAuthorized, name, "is not among the user's publish permissions");
   }
   const { qos, retain, lifetime } = content;

@@ -12,12 +12,16 @@ import type { PermissionRules } from "../embedded_nats_options.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 
 const UNDERSCORE = 95;
-/** The number of cached publish results. */
-const MAX_REMEMBERED = 128;
+/** The number of cached publish results. They take as much as their connection, so each of many clients gets a few. */
+const MAX_REMEMBERED = 128, FEW_REMEMBERED = 8;
 /** The limit on open reply subjects. Beyond it, expired ones are evicted first, then the oldest. */
 const MAX_REPLIES = 4_096;
 /** The default lifetime of a response permission. */
 export const REPLY_EXPIRY: Millis = 120_000;
+
+interface Budget {
+  readonly hasManyClients: boolean;
+}
 
 interface Reply {
   readonly since: Millis;
@@ -67,13 +71,13 @@ export class Permissions {
   }
 
   /** Whether the message may be published. A reply that only the response permission allows counts against it. */
-  mayPublish(message: Message, domainPrefix: ByteText = NO_BYTES): boolean {
+  mayPublish(message: Message, domainPrefix: ByteText = NO_BYTES, budget?: Budget): boolean {
     const { buffer, subjectStart, subjectEnd } = message;
     if (sameBytes(this.#lastSubject, 0, this.#lastLength, buffer, subjectStart, subjectEnd)) {
       return this.#lastVerdict;
     }
     const subject = message.subjectText;
-    if (this.mayPublishTo(subject, domainPrefix)) {
+    if (this.mayPublishTo(subject, domainPrefix, budget)) {
       this.#rememberLast(message, subjectEnd - subjectStart, true);
       return true;
     }
@@ -84,7 +88,7 @@ export class Permissions {
    * Whether a subject may be published to, replies aside. `domainPrefix` is the account's `$JS.<domain>.API.`: a subject
    * that begins with it is also checked without the domain, because both reach the same handler.
    */
-  mayPublishTo(subject: ByteText, domainPrefix: ByteText = NO_BYTES): boolean {
+  mayPublishTo(subject: ByteText, domainPrefix: ByteText = NO_BYTES, budget?: Budget): boolean {
     const known = this.#published.get(subject);
     if (known !== undefined) return known;
     const alias = withoutDomain(subject, domainPrefix);
@@ -95,7 +99,7 @@ export class Permissions {
     const allowed = (this.#publishAllow?.some(applies) ?? true) && !isDenied &&
       (inner === undefined || (!inner.startsWith(MQTT_PUBLISH_PREFIX) && this.mayPublishTo(inner))) &&
       this.#ordered?.permits("write", subject) !== false;
-    if (this.#published.size >= MAX_REMEMBERED) this.#published.clear();
+    if (this.#published.size >= (budget?.hasManyClients ? FEW_REMEMBERED : MAX_REMEMBERED)) this.#published.clear();
     this.#published.set(subject, allowed);
     return allowed;
   }

@@ -104,13 +104,15 @@ Deno.test("a denied payload is withheld under whichever subject it travels", () 
   ]);
 });
 
-Deno.test("at most 128 results of publishes are cached", () => {
-  const user = of({ publish: { allow: ["$JS.API.X"] } });
-  // A cached result does not depend on the prefix, which shows whether it is still there.
-  const isCached = () => user.mayPublishTo(text("$JS.hub.API.X"));
-  user.mayPublishTo(text("$JS.hub.API.X"), text("$JS.hub.API."));
-  for (let i = 1; i < 128; i++) user.mayPublishTo(text(`${i}`));
-  assert.ok(isCached());
-  user.mayPublishTo(text("more"));
-  assert.ok(!isCached());
-});
+for (const [most, hasManyClients] of [[128, false], [8, true]] as const) {
+  Deno.test(`at most ${most} results of publishes are cached (many clients: ${hasManyClients})`, () => {
+    const user = of({ publish: { allow: ["$JS.API.X"] } });
+    // A cached result does not depend on the prefix, which shows whether it is still there.
+    const isCached = () => user.mayPublishTo(text("$JS.hub.API.X"));
+    user.mayPublishTo(text("$JS.hub.API.X"), text("$JS.hub.API."));
+    for (let i = 1; i < most; i++) user.mayPublish(builtMessage(`${i}`), undefined, { hasManyClients });
+    assert.ok(isCached());
+    user.mayPublish(builtMessage("more"), undefined, { hasManyClients });
+    assert.ok(!isCached());
+  });
+}
