@@ -5,6 +5,7 @@
  */
 import { assert } from "./assert.ts";
 import { CopyMemory } from "./copy_memory.ts";
+import { EvictableMemory } from "./evictable_memory.ts";
 import type { Millis } from "./units.ts";
 
 const MB = 1024 * 1024;
@@ -16,7 +17,7 @@ export const POOL_MIN = 16 * MB;
 const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
 /** The share of the buffers for messages that mirrors and sources have yet to store. */
 const COPIES_SHARE = 1 / 4;
-const WORK_SHARE = 1 / 8, BATCHES_SHARE = 1 / 3;
+const WORK_SHARE = 1 / 8, BATCHES_SHARE = 1 / 3, EVICTABLE_SHARE = 1 / 3;
 const IN_FLIGHT_MIN = 1 / 3;
 /** A read of small messages leaves many times its size as garbage. */
 const SCAN_SHARE = 1 / 256;
@@ -102,6 +103,7 @@ export class MemoryBudget implements MemoryReport {
   readonly capacity: number;
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
   readonly copies: CopyMemory = new CopyMemory(() => COPIES_SHARE * this.bufferShare * this.pool);
+  readonly evictable: EvictableMemory = new EvictableMemory(() => EVICTABLE_SHARE * this.bufferShare * this.pool);
   /** The bytes of the open atomic batches of all accounts. */
   openBatchBytes = 0;
   /** Brings the state's figures up to date, if they are older than `age`. The streaming server sets it. */

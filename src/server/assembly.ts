@@ -98,7 +98,8 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const router = new Router(bus, handlers);
   const keptBytes = settings.buffers?.keptPublishes;
   const failover = clustered ? required(deps.failover, "the code for a leader change") : undefined;
-  const buffers = failover && new failover.Failover({ bus, clock, handlers, machine, keptBytes });
+  const buffers = failover &&
+    new failover.Failover({ bus, clock, handlers, machine, keptBytes, memory: budget.evictable });
   const expiry = new Expiry(common);
   const commands = {
     ...common,

@@ -125,6 +125,11 @@ export class MessagePacker {
     };
   }
 
+  /** The bytes of its buffers. */
+  get capacity(): number {
+    return this.#bytes.length + this.#bounds.byteLength;
+  }
+
   /** Begins a new batch; earlier views become invalid. */
   reset(): void {
     this.#used = 0;

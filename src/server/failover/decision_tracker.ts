@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
+import type { EvictableMemory } from "../../protocol/evictable_memory.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
 import { MARKS, messageKind, type Operation, type Publish } from "../../protocol/operations/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
@@ -26,7 +27,7 @@ export class DecisionTracker implements DecisionObserver {
    * The stored STAN publishes. The replica adds them, because its snapshots carry them, also those that a forced
    * membership change writes without a running journal.
    */
-  readonly publishes = new RecentPublishes(Windows.recent);
+  readonly publishes: RecentPublishes;
   /** The replies to JetStream publishes. */
   readonly replies = new RecentReplies();
   readonly #clock: Clock;
@@ -35,7 +36,8 @@ export class DecisionTracker implements DecisionObserver {
   /** False while only the preferred successor receives publishes. */
   receivesPublishes = true;
 
-  constructor(ledger: RequestLedger, clock: Clock) {
+  constructor(ledger: RequestLedger, clock: Clock, memory?: EvictableMemory) {
+    this.publishes = new RecentPublishes(Windows.recent, memory);
     this.ledger = ledger;
     this.#clock = clock;
   }

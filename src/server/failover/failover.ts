@@ -6,6 +6,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
+import type { EvictableMemory } from "../../protocol/evictable_memory.ts";
 import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
@@ -44,7 +45,7 @@ export class Failover {
   #publishing: BusSubscription | undefined;
   #subscribeToPublishes: () => BusSubscription | undefined = () => undefined;
 
-  /** `keptBytes` limits the buffer of publishes. */
+  /** `keptBytes` limits the buffer of publishes, and `memory` the others. */
   constructor(
     deps: {
       bus: MessageBus;
@@ -52,9 +53,10 @@ export class Failover {
       handlers: RequestHandlers;
       machine: Machine;
       keptBytes?: number | undefined;
+      memory?: EvictableMemory;
     },
   ) {
-    const { bus, clock, handlers, machine } = deps;
+    const { bus, clock, handlers, machine, memory } = deps;
     const { publisher } = handlers;
     const { ledger } = publisher.replies;
     this.#bus = bus;
@@ -62,12 +64,12 @@ export class Failover {
     this.#handlers = handlers;
     this.#machine = machine;
     this.#startedAt = clock.now();
-    this.#decisions = new DecisionTracker(ledger, clock);
+    this.#decisions = new DecisionTracker(ledger, clock, memory);
     const stored = this.#decisions.publishes;
     this.#publishes = new PublishReplay({ clock, publisher, stored, ledger, maxBytes: deps.keptBytes });
     this.#timeouts = new OutageTimeouts(bus, () => this.#publishes.stanPublishes);
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
-    this.#requests = new StanReplay({ clock, ledger, connectionOf });
+    this.#requests = new StanReplay({ clock, ledger, memory, connectionOf });
   }
 
   /** The journal must report every applied entry to this observer. */

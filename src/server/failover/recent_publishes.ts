@@ -5,7 +5,9 @@
  * Each node keeps them in reusable slabs, and allocates nothing per message.
  */
 import { MARKS, messageKind, type PackedMessages } from "../../protocol/operations/operations.ts";
+import { required } from "../../protocol/assert.ts";
 import { copyBytes } from "../../protocol/bytes/bytes.ts";
+import { type Evictable, EvictableMemory } from "../../protocol/evictable_memory.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { KnownPublishes } from "../publish/mod.ts";
@@ -14,13 +16,17 @@ import { Windows } from "../../protocol/failover_windows.ts";
 
 const SLAB_BYTES = 256 * 1024;
 const SLAB_MESSAGES = 4096;
+/** A new leader copies the slabs, so each counts twice. */
+const SLAB_MEMORY = 2 * (SLAB_BYTES + 4 * MARKS * SLAB_MESSAGES);
 /** Beyond this many keys, a retried publish may be stored twice. */
 const KEYS_MAX = 1_000_000;
+/** A new leader adds one further key per this many bytes of the memory limit. Their tables double as they grow. */
+const KEY_MEMORY = 512;
 /** Beyond this many slabs, 64 MiB, the oldest are dropped. */
 const SLABS_MAX = 256;
 /** A snapshot includes this many of the newest slabs: 2 MiB. */
 const SNAPSHOT_SLABS = 8;
-/** The number of slabs that are always kept, and the number of recent ones that are kept at a leader change. */
+/** The number of slabs that never expire, and the number of recent ones that are kept at a leader change. */
 const MIN_SLABS = 8, KEPT_SLABS = 64;
 
 interface Slab {
@@ -34,16 +40,18 @@ interface Slab {
   keptUntil: Millis;
 }
 
-export class RecentPublishes {
+export class RecentPublishes implements Evictable {
+  readonly #memory: EvictableMemory;
   readonly #span: Millis;
   readonly #slabs: Slab[] = [];
   /** The apply time of the newest publish that was dropped. */
   #forgotten: Millis = -Infinity;
   /** The key set that was returned last, while it is still being extended. */
-  #openKeys: { readonly keys: PublishKeys; readonly until: Millis } | undefined;
+  #openKeys: { readonly keys: PublishKeys; readonly until: Millis; sizeMax: number } | undefined;
 
-  /** `span` is how long publishes are remembered. */
-  constructor(span: Millis) {
+  /** `span` is how long publishes are remembered, as far as they fit into `memory`. */
+  constructor(span: Millis, memory: EvictableMemory = new EvictableMemory()) {
+    this.#memory = memory;
     this.#span = span;
   }
 
@@ -108,16 +116,17 @@ export class RecentPublishes {
    */
   *known(now: Millis): Steps<KnownPublishes> {
     const keys = new PublishKeys();
-    this.#openKeys = { keys, until: now + this.#span };
+    const open = this.#openKeys = { keys, until: now + this.#span, sizeMax: KEYS_MAX };
     for (const slab of this.#slabs.filter(({ newest }) => newest >= now - Windows.lateStanPublish)) {
       yield keys.add(viewOf(slab));
     }
+    open.sizeMax = Math.min(KEYS_MAX, keys.size + this.#memory.limit / KEY_MEMORY);
     return { keys, since: Math.max(this.#forgotten, now - this.#span), until: now + Windows.lateStanPublish };
   }
 
   #extendKeys(messages: PackedMessages, now: Millis): void {
-    const { keys, until } = this.#openKeys!;
-    if (now > until || keys.size > KEYS_MAX) this.#openKeys = undefined;
+    const { keys, until, sizeMax } = this.#openKeys!;
+    if (now > until || keys.size > sizeMax) this.#openKeys = undefined;
     else keys.add(messages);
   }
 
@@ -127,11 +136,19 @@ export class RecentPublishes {
     for (let i = 0; i < this.#slabs.length && this.#slabs.length > MIN_SLABS;) {
       const slab = this.#slabs[i]!;
       if (!this.#isReusable(slab, now)) i++;
-      else {
-        this.#forgotten = Math.max(this.#forgotten, slab.newest);
-        this.#slabs.splice(i, 1);
-      }
+      else this.#forget(i);
     }
+  }
+
+  evictOldest(): void {
+    this.#forget(0);
+  }
+
+  #forget(index: number): Slab {
+    const slab = required(this.#slabs.splice(index, 1)[0], "the slab to forget");
+    this.#forgotten = Math.max(this.#forgotten, slab.newest);
+    this.#memory.set(this, SLAB_MEMORY * this.#slabs.length);
+    return slab;
   }
 
   #isReusable({ newest, keptUntil }: Slab, now: Millis): boolean {
@@ -143,10 +160,8 @@ export class RecentPublishes {
     const { length } = this.#slabs;
     const isReusable = (slab: Slab) => this.#isReusable(slab, now);
     const reusable = length === SLABS_MAX ? 0 : length < MIN_SLABS ? -1 : this.#slabs.findIndex(isReusable);
-    let slab: Slab;
-    if (reusable >= 0) {
-      [slab] = this.#slabs.splice(reusable, 1) as [Slab];
-      this.#forgotten = Math.max(this.#forgotten, slab.newest);
+    let slab = reusable >= 0 ? this.#forget(reusable) : this.#trim();
+    if (slab !== undefined) {
       slab.count = slab.used = 0;
       slab.keptUntil = -Infinity;
     } else {
@@ -154,7 +169,15 @@ export class RecentPublishes {
       slab = { bytes: new Uint8Array(SLAB_BYTES), bounds, count: 0, used: 0, newest: now, keptUntil: -Infinity };
     }
     this.#slabs.push(slab);
+    this.#memory.set(this, SLAB_MEMORY * this.#slabs.length);
     return slab;
+  }
+
+  /** Returns the oldest slab if it was evicted. */
+  #trim(): Slab | undefined {
+    const [oldest] = this.#slabs;
+    this.#memory.trim();
+    return oldest === this.#slabs[0] ? undefined : oldest;
   }
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { recorderOf } from "../../../tests/support/machine/recorder.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { EvictableMemory } from "../../protocol/evictable_memory.ts";
 import { Windows } from "../../protocol/failover_windows.ts";
 import { MARKS, type PackedMessages } from "../../protocol/operations/operations.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
@@ -185,3 +186,15 @@ Deno.test("publishes applied shortly before a leader change stay known for minut
 function text(ascii: string): Uint8Array {
   return new TextEncoder().encode(ascii);
 }
+
+Deno.test("publishes beyond the memory count as forgotten, and a new leader adds a limited number of keys", () => {
+  const memory = new EvictableMemory(() => 2 ** 21);
+  const recent = new RecentPublishes(1_000, memory);
+  const add = (time: number) => recent.add(messages(...Array.from({ length: 4_096 }, (_, i) => `${time}.${i}`)), time);
+  for (let time = 0; time < 10; time++) add(time);
+  assert.deepEqual(recent.all(10).map((slab) => texts([slab])[0]![0]), [..."6789"]);
+  const { since, keys } = runAtOnce(recent.known(10));
+  assert.equal(since, 5);
+  for (let time = 10; time < 20; time++) add(time);
+  assert.equal((keys as PublishKeys).size, 6 * 4_096);
+});

@@ -3,6 +3,7 @@
  * own, so that a flood of publishes evicts no connect. Buffering allocates nothing per request.
  */
 import type { Inbound } from "../../ports/message_bus.ts";
+import { type Evictable, EvictableMemory } from "../../protocol/evictable_memory.ts";
 import type { RequestKey } from "../../protocol/operations/request_keys.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -13,6 +14,8 @@ const SLAB_BYTES_MIN = 4 * 1024, SLAB_BYTES = 64 * 1024;
 const SLOT_BYTES = 128;
 /** The numbers per request: the offsets of an {@link Inbound}. */
 const MARKS = 7;
+/** What a byte of a slab takes together with its marks, times, keys and tags. */
+const MEMORY_PER_BYTE = 1 + (4 * MARKS + 3 * 8) / SLOT_BYTES;
 
 /** Consecutive requests. The garbage collector does not copy typed arrays. */
 class Slab<Tag> {
@@ -72,14 +75,16 @@ export class Buffered<Tag> {
 }
 
 /** `Tag` is what the owner remembers about a request beside its bytes. */
-export class RequestBuffer<Tag> {
+export class RequestBuffer<Tag> implements Evictable {
+  readonly #memory: EvictableMemory;
   readonly #maxAge: Millis;
   maxBytes: number;
   #slabs: Slab<Tag>[] = [];
   #bytes = 0;
 
-  /** Beyond either limit, the oldest requests are dropped. */
-  constructor(maxAge: Millis, maxBytes: number) {
+  /** Beyond either limit, or that of `memory`, the oldest requests are dropped. */
+  constructor(maxAge: Millis, maxBytes: number, memory: EvictableMemory = new EvictableMemory()) {
+    this.#memory = memory;
     this.#maxAge = maxAge;
     this.maxBytes = maxBytes;
   }
@@ -138,7 +143,7 @@ export class RequestBuffer<Tag> {
       const at = this.#slabs.indexOf(slab);
       if (at >= 0 && slab.requests.every(isDecided)) {
         this.#slabs.splice(at, 1);
-        this.#bytes -= slab.bytes.length;
+        this.#count(-slab.bytes.length);
       }
       yield;
     }
@@ -151,7 +156,16 @@ export class RequestBuffer<Tag> {
 
   clear(): void {
     this.#slabs = [];
-    this.#bytes = 0;
+    this.#count(-this.#bytes);
+  }
+
+  evictOldest(): void {
+    this.#count(-(this.#slabs.shift()?.bytes.length ?? 0));
+  }
+
+  #count(change: number): void {
+    this.#bytes += change;
+    this.#memory.set(this, Math.ceil(MEMORY_PER_BYTE * this.#bytes));
   }
 
   /** Returns the slab to write to. Starting a new slab drops or reuses old ones. */
@@ -165,20 +179,19 @@ export class RequestBuffer<Tag> {
     const slab = reusable !== undefined && length <= SLAB_BYTES ? reusable : new Slab<Tag>(wanted);
     slab.used = slab.tags.length = 0;
     this.#slabs.push(slab);
-    this.#bytes += slab.bytes.length;
+    this.#count(slab.bytes.length);
     return slab;
   }
 
-  /** Drops the slabs that are too old or exceed the limit. Returns one that can be reused. */
+  /** Drops the slabs that are too old or exceed a limit. Returns one that can be reused. */
   #evict(now: Millis): Slab<Tag> | undefined {
-    let reusable: Slab<Tag> | undefined;
+    const [oldest] = this.#slabs;
     for (let slab = this.#slabs[0]; slab !== undefined; slab = this.#slabs[0]) {
       if (newestOf(slab) >= now - this.#maxAge && this.#bytes <= this.maxBytes) break;
-      this.#slabs.shift();
-      this.#bytes -= slab.bytes.length;
-      if (slab.bytes.length === SLAB_BYTES) reusable = slab;
+      this.evictOldest();
     }
-    return reusable;
+    this.#memory.trim();
+    return oldest !== this.#slabs[0] && oldest?.bytes.length === SLAB_BYTES ? oldest : undefined;
   }
 }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { Inbound } from "../../ports/message_bus.ts";
+import { EvictableMemory } from "../../protocol/evictable_memory.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
 import { type Buffered, RequestBuffer } from "./request_buffer.ts";
 
@@ -36,8 +37,14 @@ Deno.test("requests are taken once, in order and intact", () => {
 });
 
 Deno.test("the oldest requests are dropped by age and by size, and reused slabs keep the others intact", () => {
-  for (const [maxAge, maxBytes] of [[4_000, Infinity], [Infinity, 512 * 1024]] as const) {
-    const buffer = new RequestBuffer<string>(maxAge, maxBytes);
+  for (
+    const [maxAge, maxBytes, shared] of [[4_000, Infinity, Infinity], [Infinity, 512 * 1024, Infinity], [
+      Infinity,
+      Infinity,
+      750_000,
+    ]] as const
+  ) {
+    const buffer = new RequestBuffer<string>(maxAge, maxBytes, new EvictableMemory(() => shared));
     for (let i = 0; i < 20_000; i++) buffer.keep(inbound(`a.${i}`, "in", "+ACK"), "", i);
     const left = buffer.peek(0).map(shown);
     assert.ok(left.length >= 4_000 && left.length <= 5_120, `${left.length}`);

@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
+import type { EvictableMemory } from "../../protocol/evictable_memory.ts";
 import { type RequestKey, stanKey } from "../../protocol/operations/request_keys.ts";
 import type { RequestLedger } from "../publish/mod.ts";
 import type { ClientRequest } from "../stan/mod.ts";
@@ -24,15 +25,17 @@ export class StanReplay {
   readonly #ledger: RequestLedger;
   /** Returns a client's current connection, or `undefined`. */
   readonly #connectionOf: (clientId: string) => unknown;
-  readonly #buffer = new RequestBuffer<Held>(Windows.stanRequest, BYTES_MAX);
+  readonly #buffer: RequestBuffer<Held>;
 
   constructor(
     deps: {
       clock: Clock;
       ledger: RequestLedger;
+      memory?: EvictableMemory | undefined;
       connectionOf(clientId: string): unknown;
     },
   ) {
+    this.#buffer = new RequestBuffer(Windows.stanRequest, BYTES_MAX, deps.memory);
     this.#clock = deps.clock;
     this.#ledger = deps.ledger;
     this.#connectionOf = deps.connectionOf;

@@ -381,6 +381,7 @@ export class AccountJetStream {
     if (clustered && !outbound.leading) {
       const { leader = "" } = journal.describe?.() ?? {};
       const hasLeader = leader !== "" && leader !== journal.nodeId;
+      this.#acks.maintain();
       this.#api.maintain(hasLeader ? journal.knownSince?.(leader) ?? -Infinity : undefined);
     }
   }

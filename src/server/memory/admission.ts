@@ -149,6 +149,7 @@ export class MemoryAdmission {
   /** Called about once a second. The clients of any member may have taken memory. */
   maintain(): void {
     if (this.budget.capacity === Infinity) return;
+    this.budget.evictable.trim();
     this.#credit = 0;
     const { machine, journal, clock } = this.#deps;
     if (clock.now() - this.#membersAt >= IDLE_AGE) {

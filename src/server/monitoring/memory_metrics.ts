@@ -9,6 +9,7 @@ export function memoryMetrics({ memoryBudget }: Monitored, address: string): str
   if (memory === undefined || memory.budget.capacity === Infinity) return "";
   return table([memory], () => labelText({ server_id: address }), [
     ["nss_memory_budget_bytes", "gauge", "Memory for state and clients", ({ budget }) => budget.capacity],
+    ["nss_memory_evictable_bytes", "gauge", "Caches and failover buffers", ({ budget }) => budget.evictable.total],
     ["nss_memory_refused_total", "counter", "Requests for more state that it has refused", ({ refused }) => refused],
   ]) + table(Object.entries(memory.budget.items), ([item]) => labelText({ item, server_id: address }), [
     ["nss_memory_used_bytes", "gauge", "Estimated use of that budget", ([, bytes]) => Math.round(bytes)],

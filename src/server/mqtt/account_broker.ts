@@ -178,6 +178,7 @@ export class AccountBroker {
     this.#tap?.close();
     this.#handlers?.parts.log.close();
     this.#handlers?.parts.captures.close();
+    this.#handlers?.parts.subscriptions.close();
     this.#handlers?.sessions.stop();
   }
 
@@ -219,7 +220,7 @@ export class AccountBroker {
     const shared = { ...deps, order, expiry: new QueueExpiry(log, deps.clock) };
     const parts: AccountParts = {
       ...{ ...shared, log, retained, schedule: this.#schedule, failed: this.#failed },
-      subscriptions: new Subscriptions(tap, rights),
+      subscriptions: new Subscriptions(tap, rights, deps.memory?.budget.evictable),
       rights,
       router: new Router(shared, tap, log, retained, (session, subject) => overtake(parts, session, subject)),
       captures: new Captures(deps, tap, log, this.#schedule),

@@ -10,7 +10,7 @@ import { type Cancel, sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { borrowedBytesOf } from "../../protocol/bytes/text.ts";
-import { MessagePacker } from "../../protocol/operations/message_packer.ts";
+import type { MessagePacker } from "../../protocol/operations/message_packer.ts";
 import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
 import { isRefusal, type Outcome } from "../../protocol/operations/outcomes.ts";
@@ -20,6 +20,7 @@ import type { IndexedChannel } from "../../streaming/mod.ts";
 import { readStored } from "../jetstream/mod.ts";
 import { waitForReaders } from "./account_memory.ts";
 import { isSuitable, StreamUnusable } from "./broker_stream.ts";
+import { SparePacker } from "./spare_packer.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import {
   aged,
@@ -100,7 +101,7 @@ export class SessionLog {
   #isScheduled = false;
   #isHeld = false;
   #isClosed = false;
-  #spare: MessagePacker | undefined;
+  readonly #spare: SparePacker;
   #removals = new Set<Sequence>();
   /** The removals that wait for the appends in flight, or for the next round. */
   #nextRemovals = new Set<Sequence>();
@@ -117,6 +118,7 @@ export class SessionLog {
 
   constructor(deps: AccountDependencies, channel: IndexedChannel, failed: (error: unknown) => void) {
     this.#deps = deps;
+    this.#spare = new SparePacker(deps.memory?.budget.evictable);
     this.#channel = channel;
     this.#failed = failed;
     this.#next = channel.last + 1;
@@ -195,10 +197,7 @@ export class SessionLog {
   }
 
   #packer(): MessagePacker {
-    if (this.#open.packer !== undefined) return this.#open.packer;
-    const packer = this.#open.packer = this.#spare ?? new MessagePacker();
-    this.#spare = undefined;
-    return packer;
+    return this.#open.packer ??= this.#spare.take();
   }
 
   append(subject: string, data: Uint8Array): Sequence {
@@ -247,8 +246,7 @@ export class SessionLog {
     for (let each = first; each < this.#next; each++) if (!this.#removals.has(each)) return;
     while (this.#next > first) this.#removals.delete(--this.#next);
     this.#unstoredBytes -= packer.size;
-    packer.reset();
-    this.#spare = packer;
+    this.#spare.give(packer);
     this.#open = new Batch();
   }
 
@@ -414,6 +412,7 @@ export class SessionLog {
 
   close(): void {
     this.#isClosed = true;
+    this.#spare.close();
     this.#cancelTimer?.();
     this.#cancelDeferred?.();
   }
@@ -533,8 +532,7 @@ export class SessionLog {
     }
     this.#expected = { last: last + messages.count, size: size + messages.count };
     this.#unstoredBytes -= packer.size;
-    packer.reset();
-    this.#spare = packer;
+    this.#spare.give(packer);
   }
 
   async #commitRemovals(): Promise<void> {

@@ -1,6 +1,7 @@
 /** The subscriptions of an account, and the choice of a message's recipients. */
 import type { Cancel } from "../../ports/clock.ts";
 import type { AccountTap } from "../../ports/mqtt.ts";
+import type { Evictable, EvictableMemory } from "../../protocol/evictable_memory.ts";
 import { isHiddenFrom, type MqttMessage, natsPatternsOf, type Qos } from "../../protocol/mqtt/mod.ts";
 import { SubjectMap } from "../../protocol/subjects/subject_map.ts";
 import { tokenCount } from "../../protocol/subjects/subjects.ts";
@@ -41,7 +42,7 @@ interface Node {
   stopListening: readonly Cancel[];
 }
 
-export class Subscriptions {
+export class Subscriptions implements Evictable {
   count = 0;
   sharedCount = 0;
   /** Their estimated memory. */
@@ -52,8 +53,10 @@ export class Subscriptions {
   readonly #trie = new SubjectMap<Node>();
   readonly #cache = new Map<string, readonly Node[]>();
   #cachedBytes = 0;
+  #memory: EvictableMemory | undefined;
 
-  constructor(tap: Pick<AccountTap, "listen">, rights: Rights) {
+  constructor(tap: Pick<AccountTap, "listen">, rights: Rights, memory?: EvictableMemory) {
+    this.#memory = memory;
     this.#rights = rights;
     this.#tap = tap;
   }
@@ -89,7 +92,7 @@ export class Subscriptions {
     this.#nodes.delete(pattern);
     this.#trie.delete(pattern);
     this.bytes -= patternMemoryOf(pattern);
-    this.#clearCache();
+    this.evictOldest();
   }
 
   /** Called when a session gains (1) or loses (-1) its peer. */
@@ -144,13 +147,20 @@ export class Subscriptions {
     this.#nodes.set(pattern, node);
     this.#trie.set(pattern, node);
     this.bytes += patternMemoryOf(pattern);
-    this.#clearCache();
+    this.evictOldest();
     return node;
   }
 
-  #clearCache(): void {
+  close(): void {
+    this.evictOldest();
+    this.#memory = undefined;
+  }
+
+  /** Empties the cache of matches. */
+  evictOldest(): void {
     if (this.#cachedBytes > 0) this.#cache.clear();
     this.#cachedBytes = 0;
+    this.#memory?.set(this, 0);
   }
 
   #countOnline(node: Node, by: 1 | -1): void {
@@ -169,9 +179,11 @@ export class Subscriptions {
     for (const wanted of [subject, `${subject}.>`]) {
       this.#trie.findCovering(wanted, ({ pattern, value }) => !isHiddenFrom(pattern, subject) && !nodes.add(value));
     }
-    if (this.#cachedBytes >= CACHE_BYTES) this.#clearCache();
+    if (this.#cachedBytes >= CACHE_BYTES) this.evictOldest();
+    this.#memory?.trim();
     const list = [...nodes];
     this.#cachedBytes += CACHED_BYTES + subject.length + 8 * list.length;
+    this.#memory?.set(this, this.#cachedBytes);
     this.#cache.set(subject, list);
     return list;
   }

@@ -93,7 +93,7 @@ export class Account {
   constructor(name: string, changed: LocalInterestListener, memory?: MemoryBudget) {
     this.name = name;
     this.tree = new SubjectTree(memory);
-    this.cache = new SubjectCache(this.tree);
+    this.cache = new SubjectCache(this.tree, memory?.evictable);
     this.#changed = changed;
   }
 

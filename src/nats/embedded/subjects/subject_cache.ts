@@ -8,6 +8,7 @@
  */
 import { NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
+import { type Evictable, EvictableMemory } from "../../../protocol/evictable_memory.ts";
 import type { Interest, RemoteInterest } from "./interest.ts";
 import { hashOf, textOf } from "../../wire/frames.ts";
 import type { Match, SubjectTree } from "./subject_tree.ts";
@@ -21,9 +22,11 @@ interface Entry<Result> {
   next: Entry<Result> | undefined;
 }
 
-/** Entries of one generation, and the bytes of their keys and results. */
+/** The entries of one generation, and their bytes. */
 const GENERATION_SIZE = 2048;
 const GENERATION_BYTES = 2 * 1024 * 1024;
+/** The objects of an entry and of its result. */
+const ENTRY_BYTES = 512;
 const INTEREST_BYTES = 8;
 const GROUP_BYTES = 256;
 const DOORKEEPER_SIZE = 4096;
@@ -34,7 +37,8 @@ const SMALL_FOR_LOOKUPS = 64;
 const SWEEP_INTERVAL = 256;
 const DOT = 46;
 
-export class SubjectCache<Local extends Interest, Route> {
+export class SubjectCache<Local extends Interest, Route> implements Evictable {
+  readonly #memory: EvictableMemory;
   readonly #tree: SubjectTree<Local, Route>;
   #young = new Map<number, Entry<Match<Local, RemoteInterest<Route>>>>();
   #old = new Map<number, Entry<Match<Local, RemoteInterest<Route>>>>();
@@ -44,11 +48,13 @@ export class SubjectCache<Local extends Interest, Route> {
   #byPrefix: Entry<Match<Local, RemoteInterest<Route>>> | undefined;
   #sinceSweep = 0;
   #youngBytes = 0;
+  #oldBytes = 0;
   #lookups = 0;
   #hits = 0;
 
-  constructor(tree: SubjectTree<Local, Route>) {
+  constructor(tree: SubjectTree<Local, Route>, memory: EvictableMemory = new EvictableMemory()) {
     this.#tree = tree;
+    this.#memory = memory;
   }
 
   get size(): number {
@@ -99,10 +105,10 @@ export class SubjectCache<Local extends Interest, Route> {
       this.#byPrefix = this.#entryOf(result, buffer, start, start + result.prefixLength);
     }
     if (entry !== undefined && (result.anyLastToken || entry.key.length === end - start)) {
-      this.#youngBytes += Math.max(0, bytesOf(result) - bytesOf(entry.result));
+      const growth = bytesOf(result) - bytesOf(entry.result);
       entry.result = result;
       entry.version = this.#tree.version(entry.slot);
-      this.#ageIfFull();
+      if (growth > 0) this.#grow(growth);
     } else this.#recordMiss(result, buffer, start, result.anyLastToken && lastToken > start ? lastToken : end);
     return result;
   }
@@ -143,8 +149,7 @@ export class SubjectCache<Local extends Interest, Route> {
 
   #remember(hash: number, entry: Entry<Match<Local, RemoteInterest<Route>>>): void {
     if (++this.#sinceSweep >= SWEEP_INTERVAL) this.#sweep();
-    this.#ageIfFull();
-    this.#youngBytes += entry.key.length + bytesOf(entry.result);
+    this.#grow(ENTRY_BYTES + entry.key.length + bytesOf(entry.result));
     const known = this.#young.get(hash);
     // A chain has at most two entries, and the oldest is evicted.
     if (known !== undefined) known.next = undefined;
@@ -152,8 +157,21 @@ export class SubjectCache<Local extends Interest, Route> {
     this.#young.set(hash, entry);
   }
 
-  #ageIfFull(): void {
-    if (this.#young.size < GENERATION_SIZE && this.#youngBytes < GENERATION_BYTES) return;
+  evictOldest(): void {
+    if (this.#oldBytes === 0) this.#age();
+    this.#age();
+    this.#memory.set(this, this.#oldBytes);
+  }
+
+  #grow(bytes: number): void {
+    this.#memory.trim();
+    if (this.#young.size >= GENERATION_SIZE || this.#youngBytes >= GENERATION_BYTES) this.#age();
+    this.#youngBytes += bytes;
+    this.#memory.set(this, this.#youngBytes + this.#oldBytes);
+  }
+
+  #age(): void {
+    this.#oldBytes = this.#youngBytes;
     this.#old = this.#young;
     this.#young = new Map();
     this.#youngBytes = 0;

@@ -163,7 +163,7 @@ export interface ApiDependencies {
   readonly clustered: boolean;
   /** Called for each request that is refused because too many are in flight. */
   readonly overloaded?: () => void;
-  readonly memory?: { readonly budget: Pick<MemoryBudget, "reclaim" | "workBytes"> } | undefined;
+  readonly memory?: { readonly budget: Pick<MemoryBudget, "evictable" | "reclaim" | "workBytes"> } | undefined;
   /** `strict: false` in the configuration. */
   readonly isLenient?: boolean | undefined;
   /** Commits the acks that retention has not seen yet. */
@@ -201,6 +201,7 @@ export class Api {
     this.#routes = new Routes(operations);
     this.#held = new RequestReplay(
       deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock, account: deps.account } : undefined,
+      deps.memory?.budget.evictable,
     );
     this.#requests = new TurnQueue(deps.clock, REQUESTS_PER_TURN);
     this.#gets = new TurnQueue(deps.clock, GETS_PER_TURN);

@@ -9,6 +9,8 @@ import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { qualifiedName, STREAMING_ACCOUNT } from "../../../protocol/jetstream/account_channels.ts";
 import type { ReplyLog } from "../../publish/mod.ts";
 import type { ApiOperation, ApiRequest } from "./api.ts";
+import { EvictableMemory } from "../../../protocol/evictable_memory.ts";
+import { HeldPulls } from "./held_pulls.ts";
 import { Windows } from "../../../protocol/failover_windows.ts";
 import { RequestBuffer } from "../../failover/mod.ts";
 
@@ -43,12 +45,11 @@ interface Cluster {
 
 export class RequestReplay {
   readonly #cluster: Cluster | undefined;
-  /** By inbox. A new pull request replaces the earlier one of its inbox. */
-  #pulls = new Map<string, HeldPull>();
+  readonly #pulls: HeldPulls<HeldPull>;
   #nextPullCheck: Millis = 0;
   #outageSince: Millis | undefined;
   /** The requests that expect a single reply. A follower looks at them once per second, so they outlive their window. */
-  readonly #buffer = new RequestBuffer<HeldRequest>(Windows.publish, BUFFER_BYTES);
+  readonly #buffer: RequestBuffer<HeldRequest>;
   /** On a standalone server, the requests that arrived before it had read its streams. */
   #early: HeldRequest[] = [];
   /** The requests that arrived up to this time were reported as overdue. */
@@ -56,21 +57,21 @@ export class RequestReplay {
   readonly #refused = new WeakSet<HeldRequest>();
 
   /** `cluster` is absent on a standalone server. */
-  constructor(cluster?: Cluster) {
+  constructor(cluster?: Cluster, memory: EvictableMemory = new EvictableMemory()) {
+    this.#pulls = new HeldPulls(memory);
+    this.#buffer = new RequestBuffer(Windows.publish, BUFFER_BYTES, memory);
     this.#cluster = cluster;
   }
 
   keepPull(inbox: string, pull: HeldPull): void {
-    this.#pulls.delete(inbox);
-    this.#pulls.set(inbox, pull);
-    if (this.#pulls.size > MAX_REQUESTS) this.#pulls.delete(this.#pulls.keys().next().value!);
+    this.#pulls.keep(inbox, pull);
   }
 
   /** Forgets the old pull requests whose clients have gone. Called about once per second. */
   forgetAbandonedPulls(now: Millis, isHeard: (inbox: Uint8Array) => boolean): void {
     if (now < this.#nextPullCheck) return;
     this.#nextPullCheck = now + PULL_CHECK_INTERVAL;
-    for (const [inbox, { at, request }] of this.#pulls) {
+    for (const [inbox, { at, request }] of this.#pulls.byInbox) {
       if (at > now - PULL_CHECK_INTERVAL) break;
       if (!isHeard(request.reply)) this.#pulls.delete(inbox);
     }
@@ -85,7 +86,7 @@ export class RequestReplay {
     this.#outageSince = leaderKnownSince === undefined ? outageSince : undefined;
     if (leaderKnownSince === undefined) return [];
     const before = now - outageSince >= LONG_OUTAGE ? now : leaderKnownSince;
-    const missed = this.#pulls.entries().filter(([, { at }]) => at < before).toArray();
+    const missed = this.#pulls.byInbox.entries().filter(([, { at }]) => at < before).toArray();
     for (const [inbox] of missed) this.#pulls.delete(inbox);
     return missed.map(([, pull]) => pull);
   }
@@ -147,7 +148,7 @@ export class RequestReplay {
 
   /** Removes and returns the requests to execute, in arrival order. */
   take(now: Millis): { readonly others: readonly HeldRequest[]; readonly pulls: readonly HeldPull[] } {
-    const pulls = [...this.#pulls.values()];
+    const pulls = [...this.#pulls.byInbox.values()];
     const repeatable = repeatableOf(this.#buffer.take(-Infinity).map(({ tag }) => tag))
       .filter((held) => !this.#refused.has(held));
     const shared = sharedReplySubjects(this.#cluster === undefined ? [] : repeatable);
@@ -171,7 +172,7 @@ export class RequestReplay {
 
   clear(): void {
     this.#outageSince = undefined;
-    this.#pulls = new Map();
+    this.#pulls.clear();
     this.#early = [];
     this.#buffer.clear();
   }

@@ -4,6 +4,7 @@ import { NotCommitted } from "../../../ports/journal.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import { MILLISECOND, samplePercent, SECOND } from "../../../protocol/jetstream/mod.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import { findInSteps, runAtOnce, type Steps } from "../../../protocol/steps.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import type { Channel, Consumer } from "../../../streaming/mod.ts";
@@ -27,6 +28,7 @@ const BUFFER_BYTES = 16 * 1024 * 1024;
 export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "resumed" | "pinChanged"> {
   readonly services: ConsumerServices;
   readonly advisories: Advisories;
+  readonly memory?: { readonly budget: MemoryBudget } | undefined;
 }
 
 export class Acks {
@@ -38,12 +40,13 @@ export class Acks {
   readonly #confirmation: AtTurnEnd;
   #subscriptions: AckSubscriptions | undefined;
   #isLeading = false;
-  readonly #held = new RequestBuffer<void>(Windows.request, BUFFER_BYTES);
+  readonly #held: RequestBuffer<void>;
   readonly #arrival: ArrivalTime;
   readonly #sampler = new AckSampler();
 
   constructor(deps: AckDependencies) {
     this.#deps = deps;
+    this.#held = new RequestBuffer(Windows.request, BUFFER_BYTES, deps.memory?.budget.evictable);
     this.#arrival = new ArrivalTime(deps.clock);
     this.#subject = new AckSubjectReader(deps.domain);
     this.#confirmation = new AtTurnEnd(deps.clock, () => this.#confirm());
@@ -69,6 +72,11 @@ export class Acks {
   *replayBuffered(): Steps {
     const acks = this.#held.take(this.#deps.clock.now() - Windows.request);
     yield* findInSteps(acks, ({ message, at }) => this.#replay(message, at));
+  }
+
+  /** Frees the acks that are too old for a replay. Called about once per second. */
+  maintain(): void {
+    this.#held.maintain(this.#deps.clock.now());
   }
 
   /** Called when this server stops leading. */

@@ -1,0 +1,57 @@
+/**
+ * One limit for what a server keeps only for speed or for a leader change: caches, and copies of recent requests. Every
+ * account has some of these, so a limit for each does not bound their sum.
+ *
+ * Invariants:
+ * - After {@link EvictableMemory.trim}, the total is within the limit.
+ * - Only the largest holder is evicted from, so a flood of one kind or account does not displace a quiet one.
+ */
+import { assert } from "./assert.ts";
+
+export interface Evictable {
+  /** Drops its oldest part, and reports its new size. Another holder's growth can cause this call. */
+  evictOldest(): void;
+}
+
+export class EvictableMemory {
+  readonly #limit: () => number;
+  /** The bytes of each holder that has any. */
+  readonly #held = new Map<Evictable, number>();
+  #total = 0;
+
+  constructor(limit: () => number = () => Infinity) {
+    this.#limit = limit;
+  }
+
+  get limit(): number {
+    return this.#limit();
+  }
+
+  get total(): number {
+    return this.#total;
+  }
+
+  /** Records what the holder has now, in whole bytes. */
+  set(holder: Evictable, bytes: number): void {
+    this.#total += bytes - (this.#held.get(holder) ?? 0);
+    if (bytes === 0) this.#held.delete(holder);
+    else this.#held.set(holder, bytes);
+  }
+
+  /** A holder calls this before it grows. */
+  trim(): void {
+    for (const limit = this.#limit(); this.#total > limit;) {
+      const before = this.#total;
+      this.#largest()?.evictOldest();
+      assert(this.#total < before, "an eviction frees memory");
+    }
+  }
+
+  #largest(): Evictable | undefined {
+    let largest: Evictable | undefined, most = 0;
+    this.#held.forEach((bytes, holder) => {
+      if (bytes > most) [largest, most] = [holder, bytes];
+    });
+    return largest;
+  }
+}
