@@ -35,7 +35,7 @@ import { initialState, newestTimestamp, recordAccount, recoverStore, type StoreR
 import type { Broker } from "./mqtt/mod.ts";
 import { messageOf } from "../protocol/errors.ts";
 import type { MemoryBudget } from "../protocol/memory_budget.ts";
-import { admittedCommit, forgetExpiredIds, recordBudgets, SHORTAGE_REMEDY, shortageText } from "./memory/mod.ts";
+import { admittedCommit, forgetExpiredIds, recordBudgets, shortageRemedy, shortageText } from "./memory/mod.ts";
 
 /** How often stores may do their housekeeping. */
 const MAINTENANCE_INTERVAL: Millis = 1000;
@@ -329,7 +329,8 @@ export class StreamingServer {
     const wasShort = this.#isShortOfMemory;
     this.#isShortOfMemory = memory.budget.isShort;
     if (this.#isShortOfMemory && !wasShort) {
-      this.#parts.refusals.error(() => `${shortageText(memory.budget, this.machine.state)}. ${SHORTAGE_REMEDY}`);
+      const remedy = shortageRemedy(this.#deps.settings.clustered);
+      this.#parts.refusals.error(() => `${shortageText(memory.budget, this.machine.state)}. ${remedy}`);
     }
   }
 

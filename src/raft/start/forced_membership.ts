@@ -135,7 +135,8 @@ class ForcedMembership implements BaseJournal {
     const name = JSON.stringify(channel);
     throw new StartFailed(
       isDone
-        ? `cluster_force_delete: this list was forced before: to delete ${name}, change the list after its first node`
+        ? `cluster_force_delete: this list was forced before: to delete ${name}, ` +
+          "reorder or shorten cluster_force_members after its first node, and run each node with the new list"
         : `cluster_force_delete: this node has no channel ${name}: a stream's channel is usually "$JS.<name>"`,
     );
   }

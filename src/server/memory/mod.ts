@@ -9,5 +9,5 @@ export { MemoryAdmission, NoMemory } from "./admission.ts";
 export { admittedCommit } from "./commits.ts";
 export { forgetExpiredIds } from "./expired_ids.ts";
 export { recordBudgets } from "./member_budgets.ts";
-export { memoryWarnings, SHORTAGE_REMEDY, shortageText } from "./warnings.ts";
+export { memoryWarnings, shortageRemedy, shortageText } from "./warnings.ts";
 export { type OfflineChannel, type OfflineStore, offlineStoreOf, STORE_OFFLINE } from "./offline_store.ts";

@@ -7,8 +7,10 @@ import { MEMORY_OF, memoryOfMessages, type State, type Stream } from "../../stre
 const NAMED_SHARE = 0.1;
 
 /** For the log, because a node that is far above its budget may end before `doctor` can reach it. */
-export const SHORTAGE_REMEDY = "Purge or delete streams, or give the server more memory. " +
-  "If the nodes of a cluster run out of memory first, see -cluster_force_delete";
+export function shortageRemedy(isClustered: boolean): string {
+  return "Purge or delete streams, or give the server more memory" +
+    (isClustered ? ". If the nodes run out of memory first, see -cluster_force_delete" : "");
+}
 
 export function memoryWarnings(budget: MemoryBudget, state: State, isClustered: boolean): string[] {
   // A node is asked for each announcement, and has no offline streams.

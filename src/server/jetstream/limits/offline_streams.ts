@@ -10,7 +10,8 @@ export const STREAM_OFFLINE: ApiError = {
   code: 500,
   err_code: 10118,
   description: "stream is offline: its index did not fit into the memory at the start; " +
-    "restart the server with more memory or after deleting other streams, or purge or delete it",
+    "restart the server with more memory or after deleting other streams, delete it, " +
+    "or purge it by an empty request to $JS.API.STREAM.PURGE.<stream>",
 };
 
 export const OFFLINE_STATUS = "500 Stream Offline";
