@@ -1,5 +1,5 @@
 /**
- * One limit for what a server keeps only for speed or for a leader change: caches, and copies of recent requests. Every
+ * One limit for memory that can be given up without a loss of data, such as caches and copies of recent requests. Every
  * account has some of these, so a limit for each does not bound their sum.
  *
  * Invariants:

@@ -104,6 +104,8 @@ export class MemoryBudget implements MemoryReport {
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
   readonly copies: CopyMemory = new CopyMemory(() => COPIES_SHARE * this.bufferShare * this.pool);
   readonly evictable: EvictableMemory = new EvictableMemory(() => EVICTABLE_SHARE * this.bufferShare * this.pool);
+  /** The requests across accounts that await replies. An eviction changes interest, so no cache lookup may cause one. */
+  readonly awaitedReplies: EvictableMemory = new EvictableMemory(() => 2 * this.workBytes);
   /** The bytes of the open atomic batches of all accounts. */
   openBatchBytes = 0;
   /** Brings the state's figures up to date, if they are older than `age`. The streaming server sets it. */

@@ -72,6 +72,7 @@ export class Authority {
     });
     const { clock, random, log, delivery, measures, accounts, options } = server;
     const setup = this.#setup = new AccountSetup({
+      memory: server.memory,
       ...{ clock, random, delivery, measures, accounts, requesterOf: deps.requesterOf },
       uniqueId: () => server.uniqueId(),
       account: (name) => deps.accounts.get(name),

@@ -78,3 +78,31 @@ for (
     await assertHeld(node, 0, 1);
   });
 }
+
+const IMPORTS = {
+  ...SMALL,
+  config: `${SMALL.config}, no_auth_user: a, streaming { user: a, password: p }
+    accounts {
+      a { users: [{ user: a, password: p }], exports: [{ service: "ask.*", response_type: stream }] }
+      b {
+        users: [{ user: b, password: p }]
+        imports: [{ service: { account: a, subject: ask.often } }, { service: { account: a, subject: ask.once } }]
+      }
+    }`,
+};
+
+siteTest("a busy service import forgets its oldest requests, and none of a quiet one", IMPORTS, async (site) => {
+  const [service, asker] = [await site.leader!.nats(), await site.leader!.nats({ user: "b", pass: "p" })];
+  await service.subscribe("ask.*");
+  await asker.subscribe(LONG);
+  const replies = [];
+  for (let i = 0; i < 200; i++) {
+    await asker.publish(i === 0 ? "ask.once" : "ask.often", "", { reply: LONG });
+    const { reply } = await service.next();
+    replies.push(reply);
+    await service.publish(reply, "first");
+    await asker.next();
+  }
+  for (const i of [1, 50, 0, 80, 199]) await service.publish(replies[i]!, `${i}`);
+  for (const i of [0, 80, 199]) assert.equal((await asker.next()).payload, `${i}`);
+});

@@ -1,6 +1,7 @@
 /** Routes replies from the account that exports a service back to the account that sent the request. */
 import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
 import type { AccountExport } from "../../../protocol/accounts/imports_exports.ts";
+import type { Evictable } from "../../../protocol/evictable_memory.ts";
 import { fastBatchTokens } from "../../../protocol/jetstream/publish/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -18,6 +19,10 @@ import type { ServiceHost } from "./service_import.ts";
 const THRESHOLD: Millis = 120_000;
 /** The limit on pending requests. The oldest are evicted first. */
 const MAX_WAITING = 1_000_000;
+/** The memory of a pending request without its reply subject, and that of a measurement or a return path. */
+const WAITING_BYTES = 320, EXTRA_BYTES = 1_024;
+/** One eviction for memory drops this share of the requests. */
+const EVICTED_SHARE = 1 / 16;
 
 type ReplyRules = Pick<AccountExport, "manyReplies" | "threshold" | "latency">;
 
@@ -39,7 +44,7 @@ export function isPull(subject: ByteText, { payload, payloadStart, payloadEnd, h
   return textOf(payload, data, Math.min(data + "+NXT".length, payloadEnd)) === "+NXT";
 }
 
-export class ReplyRouter implements Target {
+export class ReplyRouter implements Target, Evictable {
   readonly #host: ServiceHost;
   readonly #asked: Account;
   readonly #asker: Account;
@@ -47,6 +52,7 @@ export class ReplyRouter implements Target {
   readonly #reports: LatencyReports | undefined;
   /** The pending requests by their reply subject in the service's account, in the order of expiry. */
   readonly #waiting = new Map<string, Waiting>();
+  #bytes = 0;
   readonly #prefix: string;
   readonly #paths: ReturnPaths;
   #subscription: NatsSubscription | undefined;
@@ -81,6 +87,7 @@ export class ReplyRouter implements Target {
     }
     const now = this.#host.clock.now();
     this.#forgetExpired(now);
+    this.#host.memory.awaitedReplies.trim();
     // The subject must be unguessable, or another client could reply in the service's place.
     const { random } = this.#host;
     const prefix = path?.prefix ?? this.#prefix;
@@ -89,8 +96,8 @@ export class ReplyRouter implements Target {
     const suffix = fastBatchTokens(request.replyText) ?? (measured === undefined ? "" : this.#host.measures.mark);
     // The name and the mark are ASCII, and a batch's tokens are part of the reply subject.
     const subject = (name + suffix) as ByteText;
-    this.#waiting.set(subject, { reply: request.replyText, until: now + this.#threshold, measured, path });
-    if (measured !== undefined || path !== undefined) this.#forgetExpiredLater();
+    this.#add(subject, { reply: request.replyText, until: now + this.#threshold, measured, path });
+    this.#forgetExpiredLater();
     return latin1Bytes(subject);
   }
 
@@ -127,7 +134,7 @@ export class ReplyRouter implements Target {
       this.#forgetExpired(now);
       return false;
     }
-    this.#waiting.delete(subject);
+    this.#delete(subject, waiting);
     this.#back ??= message.hasReply ? new ReplyRouter(this.#host, this.#asker, this.#asked) : undefined;
     const isDelivery = message.hasReply && message.replyText.startsWith("$JS.ACK.");
     const reply = message.hasReply && !isDelivery ? this.#back!.open(message) : undefined;
@@ -144,7 +151,7 @@ export class ReplyRouter implements Target {
     }
     // A consumer's delivery has an ack subject, and may be empty without being the last.
     if (delivered && this.#rules.manyReplies === true && (message.size > 0 || isDelivery)) {
-      this.#waiting.set(subject, { ...waiting, until: now + this.#threshold, measured: undefined });
+      this.#add(subject, { ...waiting, until: now + this.#threshold, measured: undefined });
     } else this.#end(subject, waiting);
     return delivered;
   }
@@ -156,9 +163,26 @@ export class ReplyRouter implements Target {
     this.#nextLook?.();
   }
 
-  #end(subject: string, { path }: Waiting): void {
-    this.#waiting.delete(subject);
-    if (path !== undefined) this.#paths.release(path);
+  evictOldest(): void {
+    const count = Math.ceil(EVICTED_SHARE * this.#waiting.size);
+    for (const [subject, waiting] of this.#waiting.entries().take(count)) this.#end(subject, waiting);
+  }
+
+  #add(subject: string, waiting: Waiting): void {
+    this.#waiting.set(subject, waiting);
+    this.#host.memory.awaitedReplies.set(this, this.#bytes += bytesOf(waiting));
+  }
+
+  #delete(subject: string, waiting: Waiting): void {
+    if (!this.#waiting.delete(subject)) return;
+    // Random subjects can collide, which counts one request twice.
+    this.#bytes = this.#waiting.size === 0 ? 0 : this.#bytes - bytesOf(waiting);
+    this.#host.memory.awaitedReplies.set(this, this.#bytes);
+  }
+
+  #end(subject: string, waiting: Waiting): void {
+    this.#delete(subject, waiting);
+    if (waiting.path !== undefined) this.#paths.release(waiting.path);
   }
 
   #forgetExpired(now: Millis): void {
@@ -170,10 +194,11 @@ export class ReplyRouter implements Target {
     }
   }
 
-  /** An expiry cannot wait for the next request if it is reported, or ends the interest in a pull. */
+  /** An expiry cannot wait for the next request: it frees memory, may be reported, and ends the interest in a pull. */
   #forgetExpiredLater(): void {
+    if (this.#nextLook !== undefined) return;
     const [first] = this.#waiting.values();
-    if (this.#nextLook !== undefined || first === undefined) return;
+    if (first === undefined) return;
     const { clock } = this.#host;
     this.#nextLook = clock.wakeAt(first.until, () => {
       this.#nextLook = undefined;
@@ -185,4 +210,8 @@ export class ReplyRouter implements Target {
   get #threshold(): Millis {
     return this.#rules.threshold ?? THRESHOLD;
   }
+}
+
+function bytesOf({ reply, measured, path }: Waiting): number {
+  return WAITING_BYTES + reply.length + (measured === undefined && path === undefined ? 0 : EXTRA_BYTES);
 }

@@ -7,8 +7,16 @@ import { ReplyRouter } from "./reply_router.ts";
 
 Deno.test("a long chain of reply subjects between two accounts is not followed", async () => {
   await withEmbedded({}, async (server) => {
-    const { delivery, clock, random, measures } = server;
-    const host = { delivery, clock, random, measures, uniqueId: () => server.uniqueId(), requesterOf: () => undefined };
+    const { delivery, clock, random, measures, memory } = server;
+    const host = {
+      delivery,
+      clock,
+      random,
+      measures,
+      memory,
+      uniqueId: () => server.uniqueId(),
+      requesterOf: () => undefined,
+    };
     const [a, b] = [server.account("A"), server.account("B")];
     const routers = [new ReplyRouter(host, b, a), new ReplyRouter(host, a, b)];
     let reply: Uint8Array = latin1Bytes(utf8("inbox"));
@@ -20,5 +28,6 @@ Deno.test("a long chain of reply subjects between two accounts is not followed",
     assert.equal(a.isHeard(reply), false);
     const message = textMessage(textOf(reply, 0, reply.length), utf8("x"));
     assert.equal(delivery.fromClient("A", a.cache.find(reply, 0, reply.length), message), false);
+    for (const router of routers) router.close();
   });
 });

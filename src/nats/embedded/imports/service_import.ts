@@ -1,6 +1,7 @@
 /** A service import: forwards requests to the exporting account, and replies back. */
 import { type ByteText, byteText, sliceBytes } from "../../../protocol/bytes/byte_text.ts";
 import { type AccountExport, type AccountImport, namesOf } from "../../../protocol/accounts/imports_exports.ts";
+import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import { overlap } from "../../../protocol/subjects/subjects.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -18,6 +19,7 @@ import { isInbox } from "../../../protocol/provenance.ts";
 export interface ServiceHost {
   readonly delivery: Delivery;
   uniqueId(): string;
+  readonly memory: Pick<MemoryBudget, "awaitedReplies">;
   readonly clock: Clock;
   readonly random: Random;
   readonly measures: RemoteLatency;

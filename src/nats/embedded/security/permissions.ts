@@ -179,11 +179,10 @@ export class Permissions {
   mayReply(subject: ByteText): boolean {
     const reply = this.#replies?.get(subject);
     if (reply === undefined) return false;
-    reply.sent++;
-    const spent = this.#maxReplies > 0 && reply.sent > this.#maxReplies;
-    if (!spent && !this.#expired(reply)) return true;
-    this.#replies!.delete(subject);
-    return false;
+    const isExpired = this.#expired(reply);
+    const isLast = this.#maxReplies > 0 && ++reply.sent >= this.#maxReplies;
+    if (isExpired || isLast) this.#replies?.delete(subject);
+    return !isExpired;
   }
 
   #expired(reply: Reply): boolean {

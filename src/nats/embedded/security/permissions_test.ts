@@ -116,3 +116,13 @@ for (const [most, hasManyClients] of [[128, false], [8, true]] as const) {
     assert.ok(!isCached());
   });
 }
+
+Deno.test("a used response permission is not kept", () => {
+  const user = of({ responses: { max: 1, expires: 100 } }, new VirtualClock());
+  user.allowReply(text("open"));
+  for (let i = 0; i < 5_000; i++) {
+    user.allowReply(text(`${i}`));
+    assert.ok(user.mayReply(text(`${i}`)));
+  }
+  assert.ok(user.mayReply(text("open")));
+});
