@@ -25,8 +25,6 @@ export const NODE_TIMEOUT: Millis = 10_000;
 export interface NodeLink {
   /** The node's id, which survives its restarts. */
   readonly node: string;
-  /** Whether messages with QoS 0 should be dropped instead of sent. */
-  readonly isCongested: boolean;
   /** About how many bytes wait to be sent. */
   readonly backlog: number;
   send(event: BrokerEvent): void;

@@ -106,6 +106,8 @@ export class MemoryBudget implements MemoryReport {
   readonly evictable: EvictableMemory = new EvictableMemory(() => EVICTABLE_SHARE * this.bufferShare * this.pool);
   /** The requests across accounts that await replies. An eviction changes interest, so no cache lookup may cause one. */
   readonly awaitedReplies: EvictableMemory = new EvictableMemory(() => 2 * this.workBytes);
+  /** The connections that were refused for memory since the start. */
+  refusedConnections = 0;
   /** The bytes of the open atomic batches of all accounts. */
   openBatchBytes = 0;
   /** Brings the state's figures up to date, if they are older than `age`. The streaming server sets it. */

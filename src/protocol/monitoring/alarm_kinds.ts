@@ -88,7 +88,7 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
     pattern: /^(node ".*?": )?the memory budget /,
     code: "memory_low",
     remedy: "Purge or delete streams, remove consumers or sessions, or raise the memory limit and restart. " +
-      "At the limit, whatever adds state is refused.",
+      "At the limit, new connections and whatever adds state are refused.",
   },
   {
     pattern: /^the store is offline: /i,

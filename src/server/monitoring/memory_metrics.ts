@@ -10,7 +10,12 @@ export function memoryMetrics({ memoryBudget }: Monitored, address: string): str
   return table([memory], () => labelText({ server_id: address }), [
     ["nss_memory_budget_bytes", "gauge", "Memory for state and clients", ({ budget }) => budget.capacity],
     ["nss_memory_evictable_bytes", "gauge", "Caches and failover buffers", ({ budget }) => budget.evictable.total],
-    ["nss_memory_refused_total", "counter", "Requests for more state that it has refused", ({ refused }) => refused],
+    [
+      "nss_memory_refused_total",
+      "counter",
+      "Connections and requests for more state that it has refused",
+      ({ budget, refused }) => refused + budget.refusedConnections,
+    ],
   ]) + table(Object.entries(memory.budget.items), ([item]) => labelText({ item, server_id: address }), [
     ["nss_memory_used_bytes", "gauge", "Estimated use of that budget", ([, bytes]) => Math.round(bytes)],
   ]);

@@ -14,10 +14,9 @@ import { type Entry, Kind } from "./records.ts";
 import type { SessionLog } from "./session_log.ts";
 import type { MemoryAdmission } from "../memory/mod.ts";
 import { type TopicOrder, type Waiting, WaitingMessages } from "./topic_order.ts";
+import { pacedBacklog } from "./link_limits.ts";
 
 const READ_RETRY: Millis = 1_000;
-/** No message is read while this much waits for the node's link. */
-const LINK_BYTES = 8 * 1024 * 1024;
 const LINK_RETRY: Millis = 20;
 
 export interface QueueDependencies {
@@ -315,7 +314,7 @@ export class Queue {
   /** A message is read only as fast as the clients, or the link to their node, take the earlier ones. */
   #waitToRead({ receiver: { link } }: Flow, size: number): Promise<void> | undefined {
     const { memory, clock } = this.#deps;
-    return (link?.backlog ?? 0) > LINK_BYTES ? sleep(clock, LINK_RETRY) : memory?.budget.waitForOutput(size);
+    return (link?.backlog ?? 0) > pacedBacklog(memory) ? sleep(clock, LINK_RETRY) : memory?.budget.waitForOutput(size);
   }
 
   #send(flow: Flow, { sequence, entry: { qos, retain, identifiers, shared }, message, size }: Queued): void {

@@ -11,6 +11,7 @@ import type { Owed } from "./records.ts";
 import type { Peer, Session, Subscription } from "./session.ts";
 import { storeSubscription, updateSubscription } from "./subscription_records.ts";
 import { recipientOf } from "./subscriptions.ts";
+import { pacedBacklog } from "./link_limits.ts";
 
 /** Other tasks run after a chunk of this size. */
 const CHUNK_BYTES = 256 * 1024;
@@ -18,8 +19,6 @@ const CHUNK_BYTES = 256 * 1024;
 const MESSAGE_BYTES = 512;
 /** No retained message is added to a queue of this size. Each is a copy, which counts towards the storage limits. */
 const QUEUED_BYTES = 8 * 1024 * 1024;
-/** No retained message is added while this much waits for a commit or for the node's link, far below its congestion. */
-const LINK_BYTES = 8 * 1024 * 1024;
 /** A queue gets this many more than its share of the deliveries. Further copies would delay the acks of all connections. */
 const QUEUED_AHEAD = 32;
 const READ_RETRY: Millis = 1_000;
@@ -144,8 +143,9 @@ export class RetainedFeed {
   get #castRoom(): number {
     const { pacedBytes, link } = this.#peer;
     if (pacedBytes === undefined) return Infinity;
-    const { retained: { unsentBytes }, deliveries } = this.#parts;
-    return link.backlog + unsentBytes > LINK_BYTES || unsentBytes > deliveries.limit ? 0 : pacedBytes - this.#castBytes;
+    const { retained: { unsentBytes }, deliveries, memory } = this.#parts;
+    const isFull = link.backlog + unsentBytes > pacedBacklog(memory) || unsentBytes > deliveries.limit;
+    return isFull ? 0 : pacedBytes - this.#castBytes;
   }
 
   /** The other half of each limit is left for new messages. */

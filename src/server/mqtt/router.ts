@@ -12,6 +12,7 @@ import { refusalOfRecords } from "./account_memory.ts";
 import type { Peer, Session } from "./session.ts";
 import type { QueueExpiry } from "./queue_expiry.ts";
 import type { TopicOrder } from "./topic_order.ts";
+import { congestedBacklog } from "./link_limits.ts";
 
 const EMPTY = new Uint8Array(0);
 /** The most that a subscription identifier adds to an entry. */
@@ -95,10 +96,11 @@ export class Router {
   /** Sends the message to the recipients with QoS 0, behind their queued messages of its topic. */
   cast(message: MqttMessage, recipients: readonly Recipient[]): void {
     let copy: MqttMessage | undefined;
+    const congested = congestedBacklog(this.#deps.memory);
     for (const recipient of recipients) {
       const { session, session: { peer } } = recipient;
       if (recipient.qos > 0 || peer === undefined) continue;
-      if (peer.link.isCongested) {
+      if (peer.link.backlog > congested) {
         this.#drop("node", peer.link.node);
         continue;
       }

@@ -261,3 +261,31 @@ siteTest("a purge of the sessions that do not fit lets clients in", LARGE, async
   await site.sleep(5_000);
   assert.equal((await site.connect("d0", PERSISTENT)).connack.sessionPresent, false);
 });
+
+siteTest("refused connections are counted", SMALL, async (site) => {
+  const node = site.leader!;
+  await fill(site);
+  const before = await node.metric("nss_memory_refused_total");
+  for (let i = 0; i < 200; i++) await node.dial(4222);
+  await node.dial(1883);
+  await site.sleep(100);
+  const admitted = (await node.page("/connz", "limit=1")).total;
+  const refused = await node.metric("nss_memory_refused_total") - before;
+  assert.ok(refused > 10 && Math.abs(200 - admitted - refused) < 6, `${admitted} admitted, ${refused} refused`);
+});
+
+siteTest(
+  "a full leader keeps fewer QoS 0 messages for a node that it cannot reach",
+  { ...SMALL, nodes: 3 },
+  async (site) => {
+    const [leader, follower] = [site.leader!, site.followers[0]!];
+    await (await follower.connect("device")).subscribe("all");
+    const nats = await leader.nats();
+    await fill(site);
+    site.isolate(follower);
+    for (let i = 0; i < 20; i++) await nats.publish("all", new Uint8Array(MB / 2));
+    await site.sleep(100);
+    const dropped = await leader.metric("nss_mqtt_dropped_total");
+    assert.ok(dropped > 2 && dropped < 11, `${dropped}`);
+  },
+);

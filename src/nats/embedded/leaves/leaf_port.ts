@@ -182,6 +182,7 @@ export class LeafPort implements LeafAcceptor {
       return void raw.close();
     }
     if (!this.#hasMemoryFor(raw)) {
+      this.#host.memory.refusedConnections++;
       this.#refusals.error(() => `${name} - ${NO_MEMORY_TO_CONNECT}`);
       return void raw.close();
     }

@@ -126,6 +126,7 @@ export class ClientAcceptor {
     let place: Place | undefined;
     if (!this.#hasMemoryFor(connection, tls !== undefined)) {
       place = this.#beyondBudget.take(connection.remote, tls !== undefined);
+      if (place !== "reserved") this.#server.memory.refusedConnections++;
       if (place === undefined) return refuse(NO_MEMORY_REFUSAL);
     }
     if (tls === undefined) {

@@ -3,9 +3,6 @@ import { NODE_TIMEOUT, type NodeLink, type NodeListener } from "../../../ports/m
 import { type BrokerEvent, Link, type NodeRequest } from "../../../protocol/mqtt/mod.ts";
 import { type LinkEnd, type NodeChannel, TICK } from "./node_channel.ts";
 
-/** Messages with QoS 0 are dropped for a node while this many bytes wait for it. */
-const CONGESTED_BYTES = 16 * 1024 * 1024;
-
 const encoder = new TextEncoder();
 
 class RemoteNode implements NodeLink {
@@ -17,10 +14,6 @@ class RemoteNode implements NodeLink {
 
   get node(): string {
     return this.hello?.node ?? "";
-  }
-
-  get isCongested(): boolean {
-    return this.backlog > CONGESTED_BYTES;
   }
 
   get backlog(): number {

@@ -153,7 +153,10 @@ export class MqttPort implements MqttHost, ClientPort {
     const surplus = server.sessions.size - clientLimitOf(server.options);
     const bytes = memoryOfConnection(connection);
     const lacksMemory = !server.memory.admitsClient(bytes);
-    if (lacksMemory) server.violations.error(() => `${client} - ${NO_MEMORY_TO_CONNECT}`);
+    if (lacksMemory) {
+      server.memory.refusedConnections++;
+      server.violations.error(() => `${client} - ${NO_MEMORY_TO_CONNECT}`);
+    }
     client.isSurplus = surplus >= 0 || lacksMemory;
     if (surplus >= SURPLUS_MAX || (lacksMemory && !server.memory.admitsClient(-SURPLUS_MAX * bytes))) {
       server.violations.error(() => `${client} - maximum connections exceeded`);

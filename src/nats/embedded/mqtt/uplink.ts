@@ -129,7 +129,6 @@ export class Uplink {
   #openLocal(broker: LocalBroker): Current {
     const link: NodeLink = {
       node: this.#identity.node,
-      isCongested: false,
       backlog: 0,
       send: (event) => this.#current === current && this.#dispatch(event),
     };
