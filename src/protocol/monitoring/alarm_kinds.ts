@@ -99,8 +99,8 @@ const KINDS: readonly (AlarmKind & { readonly pattern: RegExp })[] = [
   {
     pattern: /^stream .* is offline.*: its index /,
     code: "memory_low",
-    remedy: "Its messages are intact: raise the memory limit or delete other streams, and then restart. " +
-      "A purge or deletion of that stream needs no restart.",
+    remedy: "Its messages are intact: raise the memory limit, delete other streams, or remove its oldest messages " +
+      'with "channel purge", and then restart. A deletion of that stream needs no restart.',
   },
   {
     pattern: /^the disk of node .* is slow/,

@@ -54,6 +54,12 @@ Deno.test("the oldest requests are dropped by age and by size, and reused slabs 
   }
 });
 
+Deno.test("a slab is not reused while it holds requests", () => {
+  const buffer = new RequestBuffer<string>(Infinity, Infinity);
+  for (const tag of "abc") buffer.keepParsed(tag, 0, 64 * 1024);
+  assert.deepEqual(buffer.take(0).map(({ tag }) => tag), [..."abc"]);
+});
+
 Deno.test("dropping decided requests keeps every undecided one", () => {
   const buffer = new RequestBuffer<string>(Infinity, Infinity);
   for (let i = 0; i < 5_000; i++) buffer.keepParsed(i === 2_500 ? "open" : "decided", i, 10);

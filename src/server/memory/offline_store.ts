@@ -77,10 +77,9 @@ function measure(survey: StoreSurvey, name: string): OfflineChannel | undefined 
       const stream: string | undefined = key === STREAM_KEY ? JSON.parse(text).config.name : undefined;
       return bytes === 0 ? undefined : { bytes, stream };
     });
-    let memory = MEMORY_OF.subscription * subscriptions + MEMORY_OF.pendingMessage * pending;
+    let memory = MEMORY_OF.channel + MEMORY_OF.subscription * subscriptions + MEMORY_OF.pendingMessage * pending;
     let stream: string | undefined;
     for (const record of records) [memory, stream] = [memory + record.bytes, record.stream ?? stream];
-    memory += stream === undefined ? MEMORY_OF.idleChannel : MEMORY_OF.channel;
     return { name, stream, subscriptions, memory };
   } catch (error) {
     if (error instanceof StoreFailed) return undefined;

@@ -129,7 +129,7 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
     if (memory.admitsLoaded(growth)) continue;
     replay?.abandon(messages.bytes);
     machine.setOffline(channel, true);
-    memory.invalidate();
+    memory.count(0);
     return deps.log.error(
       `Stream "${stream.config.name}" is offline, because its index does not fit into the memory. Its messages are ` +
         "intact: restart the server with more memory or after deleting other streams, or purge or delete the stream",

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import type { NatsWire } from "../../support/nats/nats_wire.ts";
-import { addConsumer, BUCKET, client, create, fillKeys, MB, SMALL } from "./support.ts";
+import { addConsumer, create, MB, SMALL } from "./support.ts";
 
 const USERS = [..."abcdefgh"];
 const ACCOUNTS = {
@@ -52,11 +52,9 @@ siteTest(
       for (let i = 0; i < 3; i++) assert.equal((await nats.next()).payload, `${i}`);
     }
     await assertHeld(node, 4, 5.5);
-    const nats = await client(node);
-    await create(nats, "K", BUCKET);
-    await fillKeys(nats);
+    for (let i = 0; i < 750; i++) await node.dial(4222);
     await site.sleep(1_100);
-    await assertHeld(node, 0.5, 2);
+    await assertHeld(node, 1, 3);
   },
 );
 

@@ -128,17 +128,29 @@ siteTest("a channel-backed stream whose message ids do not fit is offline until 
 
 const MANY_CHANNELS = { ...LARGE, config: `${LARGE.config}, streaming { store_limits { max_channels: 0 } }` };
 
-siteTest("idle channels that fit leave a small stream online", MANY_CHANNELS, async (site) => {
-  let nats = await client(site.leader!);
-  await create(nats, "K", BUCKET);
-  await put(nats, keyOf(0));
-  await nats.subscribe("stan");
-  const ask = (subject: string, request: Uint8Array) =>
-    nats.publish(subject, request, { reply: "stan" }).then(() => nats.next("stan"));
-  await ask("_STAN.discover.test-cluster", ConnectRequest.encode({ clientId: "me", heartbeatInbox: "hb" }));
-  for (let i = 0; i < 900; i++) {
-    await ask(`_STAN.pub.test-cluster.c${i}`, PubMsg.encode({ clientId: "me", guid: `g${i}`, subject: `c${i}` }));
-  }
-  nats = await restartWith(site, { ...MANY_CHANNELS, memory: SMALL.memory });
-  assert.equal((await nats.api("STREAM.INFO.K")).state?.messages, 1);
-});
+siteTest(
+  "channels that fit only while idle delay the start, and leave a small stream online",
+  MANY_CHANNELS,
+  async (site) => {
+    let nats = await client(site.leader!);
+    await create(nats, "K", BUCKET);
+    await put(nats, keyOf(0));
+    await nats.subscribe("stan");
+    const ask = (subject: string, request: Uint8Array) =>
+      nats.publish(subject, request, { reply: "stan" }).then(() => nats.next("stan"));
+    await ask("_STAN.discover.test-cluster", ConnectRequest.encode({ clientId: "me", heartbeatInbox: "hb" }));
+    for (let i = 0; i < 900; i++) {
+      await ask(`_STAN.pub.test-cluster.c${i}`, PubMsg.encode({ clientId: "me", guid: `g${i}`, subject: `c${i}` }));
+    }
+    site.options = { ...MANY_CHANNELS, memory: SMALL.memory };
+    const node = site.leader!;
+    node.kill();
+    node.start();
+    await site.until(() => node.server !== undefined);
+    assert.equal(node.log.count(/The store is offline/), 1);
+    await site.sleep(60_000);
+    await site.until(() => site.leader !== undefined);
+    nats = await client(node);
+    assert.equal((await nats.api("STREAM.INFO.K")).state?.messages, 1);
+  },
+);

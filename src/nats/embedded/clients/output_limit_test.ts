@@ -148,7 +148,8 @@ Deno.test("a fan-out reuses large buffers if each client can have one, and frees
     if (!isReused) continue;
     assert.equal(await newLargeBuffers(), 0);
     await server.clock.advance(1_000);
-    assert.ok(await newLargeBuffers() > 75);
+    const kept = readers.map(() => server.slabs.take(LARGE_SLAB)).filter((slab) => seen.has(slab));
+    assert.ok(kept.length < 75, `${kept.length}`);
   }
 });
 
