@@ -1,6 +1,7 @@
 /**
  * The message bus into the embedded server. It uses the subject tree and the clients' output directly, without a
  * socket. Messages between two buses are delivered at the end of the turn, so that no handler runs inside another.
+ * Every account has a bus, so none keeps a reference to its last payload.
  */
 import { byteText } from "../../../protocol/bytes/byte_text.ts";
 import { copyBytes, joined } from "../../../protocol/bytes/bytes.ts";
@@ -378,6 +379,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#current = message;
     this.#currentSubject = subscription.subject;
     (subscription as BusSubscription).handler(inbound);
+    inbound.buffer = none;
     this.#current = this.#handled = undefined;
     return true;
   }
@@ -431,6 +433,7 @@ export class InProcessBus implements MessageBus, Target {
     const account = this.#account;
     const interested = this.#recent.find(account, head, 0, length);
     const delivered = this.#heard = this.#host.delivery.fromClient(account.name, interested, message);
+    message.payload = none;
     if (!delivered && reply.length > 0 && shown.length === 0) this.#nobodyListens(reply);
     return true;
   }

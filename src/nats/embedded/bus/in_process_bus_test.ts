@@ -3,6 +3,8 @@ import { TEST_TIMEOUT } from "../../../../tests/support/deadline.ts";
 import { quietConnect, RawNatsClient } from "../../../../tests/support/nats/raw_nats_client.ts";
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { withEmbedded, withStillTime } from "../../../../tests/support/nats/embedded_nats.ts";
+import { testInOwnProcess } from "../../../../tests/support/own_process.ts";
+import { countRetained } from "../../../../tests/support/retention.ts";
 
 const encoder = new TextEncoder();
 const bytes = (text: string) => encoder.encode(text);
@@ -233,3 +235,23 @@ Deno.test("caughtUp reports a lagging subscriber and resolves when it has caught
     await reading;
   });
 });
+
+testInOwnProcess(
+  import.meta.url,
+  "InProcessBus keeps neither its last payload nor a client's buffer",
+  () =>
+    withEmbedded({}, async (server) => {
+      const bus = server.openBus("test");
+      const sent: WeakRef<object>[] = [], received: Inbound[] = [];
+      bus.subscribe("in", (message) => {
+        const payload = new Uint8Array(1_000);
+        received.push(message);
+        sent.push(new WeakRef(payload));
+        bus.publish(bytes("out"), payload);
+      });
+      const client = await RawNatsClient.connect(server.address.port);
+      await client.ask(`${quietConnect()}PUB in 0\r\n\r\n`);
+      assert.deepEqual([await countRetained(sent), received.map(({ buffer }) => buffer.length)], [0, [0]]);
+      await client.close();
+    }),
+);
