@@ -185,6 +185,11 @@ export class MemoryBudget implements MemoryReport {
     return Math.max(START_MIN * this.capacity - this.#state, Math.min(this.pool - this.#state, this.#freeAtStart));
   }
 
+  /** What a store's channels, consumers and pending messages may take. They leave half of the spare memory for writes. */
+  get roomForDefinitions(): number {
+    return (this.capacity + this.pool) / 2;
+  }
+
   /** Whether `uncounted` bytes of stored state can have been admitted, or else the process has `needed` bytes free. */
   admitsStored(uncounted: number, needed: number): boolean {
     return this.#state + uncounted <= START_MIN * this.capacity || needed <= this.#freeAtStart;

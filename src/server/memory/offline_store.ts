@@ -20,7 +20,7 @@ import { MEMORY_OF, memoryOfRecord } from "../../streaming/mod.ts";
 
 /** No stored byte of a subscription or of a metadata record takes more memory than this. */
 const MEMORY_PER_BYTE = 1 + MEMORY_OF.token / 2;
-/** The wait for a further deletion: if the rest fits, if it may fit, and if it needs more than twice the room. */
+/** The wait for a further deletion: if the rest fits, if it may fit, and if it needs more than twice the pool. */
 const FITS_WAIT: Millis = 5_000, DOUBTFUL_WAIT: Millis = 60_000, HOPELESS_WAIT: Millis = 3_600_000;
 
 /** May reach any account. */
@@ -37,7 +37,7 @@ export interface OfflineChannel {
 }
 
 export interface OfflineDependencies {
-  readonly budget: Pick<MemoryBudget, "pool" | "reclaim" | "setState">;
+  readonly budget: Pick<MemoryBudget, "pool" | "roomForDefinitions" | "reclaim" | "setState">;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -58,7 +58,7 @@ export async function offlineStoreOf(
   const channels = new Map<string, OfflineChannel>();
   // A store that is far from the limit is not read twice.
   for (const name of survey.channels) {
-    if (most <= budget.pool) break;
+    if (most <= budget.roomForDefinitions) break;
     const channel = measure(survey, name);
     if (channel === undefined) return undefined;
     channels.set(name, channel);
@@ -66,7 +66,7 @@ export async function offlineStoreOf(
     budget.reclaim();
     if (pauses.isDue) await pauses.pause();
   }
-  return most <= budget.pool ? undefined : new OfflineStore(survey, channels, deps);
+  return most <= budget.roomForDefinitions ? undefined : new OfflineStore(survey, channels, deps);
 }
 
 /** Returns `undefined` for a wrong encryption key, which the recovery reports. */
@@ -112,7 +112,7 @@ export class OfflineStore {
   get description(): string {
     if (this.#delay === FITS_WAIT) return "the store fits into the memory now, and is about to be loaded";
     return `the store is offline: its streams, channels and consumers need about ${formatBytes(this.#memory)} of ` +
-      `memory, and ${formatBytes(this.#deps.budget.pool)} are available`;
+      `memory, and ${formatBytes(this.#deps.budget.roomForDefinitions)} are available`;
   }
 
   /** Resolves when the recovery is due, or after {@link end}. No deletion is in flight then. */
@@ -159,8 +159,8 @@ export class OfflineStore {
   }
 
   get #delay(): Millis {
-    const share = this.#memory / this.#deps.budget.pool;
-    return share <= 1 ? FITS_WAIT : share <= 2 ? DOUBTFUL_WAIT : HOPELESS_WAIT;
+    const { roomForDefinitions, pool } = this.#deps.budget;
+    return this.#memory <= roomForDefinitions ? FITS_WAIT : this.#memory <= 2 * pool ? DOUBTFUL_WAIT : HOPELESS_WAIT;
   }
 
   #restartWait(): void {
