@@ -5,6 +5,7 @@ import type { Interested } from "./delivery.ts";
 
 /** The longest subject that is cached. */
 const MAX_LENGTH = 256;
+const ACK = new TextEncoder().encode("$JS.ACK.");
 
 export class RecentSubject {
   readonly #subject = new Uint8Array(MAX_LENGTH);
@@ -31,7 +32,8 @@ export class RecentSubject {
     if (same) this.#line = line;
     if (same && account.tree.version(this.#slot) === this.#version) return this.#interested!;
     const interested = account.cache.find(buffer, start, end);
-    if (end - start > MAX_LENGTH) return interested;
+    // An ack subject never repeats.
+    if (end - start > MAX_LENGTH || sameBytes(ACK, 0, ACK.length, buffer, start, start + ACK.length)) return interested;
     if (!same) {
       this.#line = line;
       this.#length = copyBytes(buffer, start, end, this.#subject, 0);

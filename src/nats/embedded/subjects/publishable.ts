@@ -17,7 +17,7 @@ export function publishable(subject: Uint8Array): boolean {
 export function isSingleField(bytes: Uint8Array): boolean {
   for (let i = 0; i < bytes.length; i++) {
     const byte = bytes[i]!;
-    if (byte === 32 || byte === 9 || byte === 13 || byte === 10) return false;
+    if (byte <= 32 && (byte === 32 || byte === 9 || byte === 13 || byte === 10)) return false;
   }
   return bytes.length > 0;
 }
