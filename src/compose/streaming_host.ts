@@ -294,8 +294,7 @@ export class StreamingHost {
   /** Opens a NATS connection for the streaming server. */
   async #connect(nats: Nats, role: string): Promise<MessageBus> {
     const bus = await nats.connect(role);
-    const { stalled } = bufferSizes(this.#system.usage?.().memoryLimit);
-    return this.#part?.connected(bus, () => stalled * (this.#system.memory?.inFlightShare ?? 1)) ?? bus;
+    return this.#part?.connected(bus, bufferSizes(this.#system.usage?.().memoryLimit).stalled) ?? bus;
   }
 
   async #openStore(): Promise<Store> {

@@ -25,7 +25,7 @@ export class PausableBus implements MessageBus {
   readonly #stall: DiskStall;
   /** The bus whose queue limit and batch listener apply: this one, or the one that opened it in another account. */
   readonly #root: PausableBus;
-  readonly #heldMax: () => number;
+  readonly #heldMax: number;
   #heldBytes = 0;
   #batchEnded: () => void = () => {};
   readonly publishAs?: NonNullable<MessageBus["publishAs"]>;
@@ -44,7 +44,7 @@ export class PausableBus implements MessageBus {
   readonly onSubscribers?: NonNullable<MessageBus["onSubscribers"]>;
   readonly inAccount?: NonNullable<MessageBus["inAccount"]>;
 
-  constructor(inner: MessageBus, stall: DiskStall, heldMax: () => number, root?: PausableBus) {
+  constructor(inner: MessageBus, stall: DiskStall, heldMax: number, root?: PausableBus) {
     this.#heldMax = heldMax;
     this.#root = root ?? this;
     if (inner.inAccount !== undefined) {
@@ -121,7 +121,7 @@ export class PausableBus implements MessageBus {
     const start = message.subjectStart;
     const size = message.payloadEnd - start;
     const root = this.#root;
-    if (root.#heldBytes + size > this.#heldMax()) return;
+    if (root.#heldBytes + size > this.#heldMax) return;
     root.#heldBytes += size + MESSAGE_BYTES;
     const copy: Inbound = {
       buffer: message.buffer.slice(start, message.payloadEnd),

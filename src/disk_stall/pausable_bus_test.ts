@@ -14,7 +14,7 @@ messageBusConformance("PausableBus", () => {
     open() {
       const bus = net.connect(`bus-${buses.length}`);
       buses.push(bus);
-      return Promise.resolve(new PausableBus(bus, new DiskStall(clock), () => 10_000));
+      return Promise.resolve(new PausableBus(bus, new DiskStall(clock), 10_000));
     },
     async close() {
       for (const bus of buses) await bus.close();
@@ -28,7 +28,7 @@ Deno.test("messages received and sent during a stall are delivered afterwards, i
   const clock = new VirtualClock();
   const net = new MemoryNet(clock);
   const stall = new DiskStall(clock);
-  const [bus, other] = [new PausableBus(net.connect("standing"), stall, () => 10_000), net.connect("other")];
+  const [bus, other] = [new PausableBus(net.connect("standing"), stall, 10_000), net.connect("other")];
   const heard: string[] = [];
   const hear =
     (to: string) => ({ buffer, payloadStart, payloadEnd }: Parameters<Parameters<typeof bus.subscribe>[1]>[0]) =>
@@ -58,7 +58,7 @@ Deno.test("the pausable bus keeps the optional methods of the underlying bus", (
     relax() {},
     onTopology() {},
   };
-  const bus = new PausableBus(Object.assign(plain, abilities), new DiskStall(clock), () => 10_000);
+  const bus = new PausableBus(Object.assign(plain, abilities), new DiskStall(clock), 10_000);
   const missing = Object.keys(abilities).filter((name) => typeof Reflect.get(bus, name) !== "function");
   assert.deepEqual(missing, []);
   assert.equal(bus.isHeardAfar?.(bytes("anyone")), true);
@@ -71,7 +71,7 @@ Deno.test("a read that gets room during a stall waits for its end", async () => 
   const bus = new PausableBus(
     Object.assign(new MemoryNet(clock).connect("standing"), { paced }) as never,
     stall,
-    () => 10_000,
+    10_000,
   );
   const reads: number[] = [];
   stall.begin();
@@ -83,19 +83,18 @@ Deno.test("a read that gets room during a stall waits for its end", async () => 
   assert.deepEqual(reads, [7]);
 });
 
-Deno.test("each stall queues messages up to the current limit, which includes their objects", async () => {
+Deno.test("each stall queues messages up to the limit, which includes their objects", async () => {
   const clock = new VirtualClock();
   const [net, stall] = [new MemoryNet(clock), new DiskStall(clock)];
-  let heard = 0, limit = 10_000;
-  const [bus, other] = [new PausableBus(net.connect("standing"), stall, () => limit), net.connect("other")];
+  const [bus, other] = [new PausableBus(net.connect("standing"), stall, 10_000), net.connect("other")];
+  let heard = 0;
   bus.subscribe("in", () => void heard++);
-  for (const expected of [20, 30]) {
+  for (const expected of [20, 40]) {
     stall.begin();
     for (let i = 0; i < 100; i++) other.publish(bytes("in"), bytes("1"));
     await clock.advance(1_000);
     stall.end();
     await clock.settle();
     assert.equal(heard, expected);
-    limit /= 2;
   }
 });

@@ -56,7 +56,7 @@ export class PausablePart {
   }
 
   /** Wraps a NATS connection for the pausable part. It queues up to `heldMax` bytes during a stall. */
-  connected(bus: MessageBus, heldMax: () => number): MessageBus {
+  connected(bus: MessageBus, heldMax: number): MessageBus {
     return new PausableBus(bus, this.#stall, heldMax);
   }
 

@@ -56,7 +56,7 @@ export class SimulatedHost {
     const peers = others.map((other) => other.name);
     const failed = (reason: string) => sim.failed(new Error(`${name}: ${reason}`));
     const part = new PausablePart({ clock, network, files, log: sim.logOf(`${name}'s disk`) }, failed);
-    const openBus = (role: string) => part.connected(nats.openBus(role), () => Infinity);
+    const openBus = (role: string) => part.connected(nats.openBus(role), Infinity);
     const machine = { clock: part.clock, files: part.files, network: part.network, openBus };
     const node = this.node = new SimulatedNode(sim, name, files, peers, settings, clock, { machine });
     part.onStall = (since) => node.journal?.standsStill(since);
