@@ -21,8 +21,10 @@ const SAMPLES_PER_MINUTE = 30;
 /** A level curve rises by at most this factor, plus {@link NOISE} MB. */
 const RISE_MAX = 1.05;
 const NOISE = 2;
-/** The part for records, and one slice. The part for the next snapshot is within the noise. */
-const RESERVE_MAX = (STORE_RESERVE_MAX + defaultFileStoreOptions.sliceMaxBytes) / 2 ** 20 + NOISE;
+/** The next snapshot is expected to hold every consumer that was created since the last one. In MB. */
+const SNAPSHOT_MAX = 4;
+/** The part for records, one slice, and the next snapshot. */
+const RESERVE_MAX = (STORE_RESERVE_MAX + defaultFileStoreOptions.sliceMaxBytes) / 2 ** 20 + SNAPSHOT_MAX;
 
 const [minutes = 30, rate = 1_000] = Deno.args.map(Number);
 if (!Number.isInteger(minutes) || minutes < 1 || !(rate >= 1) || !canLimitMemory) {
