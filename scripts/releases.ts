@@ -48,6 +48,12 @@ export const RELEASES: readonly Release[] = [
     operationsVersion: 5,
     sample: ["channels", "backup", "accounts", "mqtt", "copies"],
   },
+  {
+    version: "1.7.0",
+    commit: "4adfc52b",
+    operationsVersion: 6,
+    sample: ["channels", "backup", "accounts", "mqtt", "copies"],
+  },
 ];
 
 export function nameOf({ version, commit }: Release): string {

@@ -23,7 +23,7 @@ function stamped(text: string): string {
 }
 
 /** This project's own version. It grows with each release, while clients and pages see {@link VERSION}. */
-export const RELEASE = "1.7.0";
+export const RELEASE = "1.8.0";
 
 /** `git archive`, which also makes GitHub's source archives, substitutes the commit here. */
 const ARCHIVED = "$Format:%H$";

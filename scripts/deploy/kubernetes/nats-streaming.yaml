@@ -103,7 +103,7 @@ spec:
         - name: server
           # Built with scripts/deploy/container/Dockerfile. The server raises its limit of open files as far as the
           # container runtime allows.
-          image: nats-streaming:1.7.0
+          image: nats-streaming:1.8.0
           args: ["-c", "/etc/nats-streaming/server.conf"]
           # args: ["-c", "/etc/nats-secure/secure.conf", "-sc", "/etc/nats-streaming/server.conf", "-routes", "nats://nats-streaming-nodes:6222"]
           envFrom:
