@@ -66,9 +66,9 @@ export interface Journal extends BaseJournal, Partial<ClusterControl> {}
 
 export type Commit = BaseJournal["commit"];
 
-/** Returns a view of the journal whose commits go through `commit`. Every other member is the journal's own. */
-export function withCommit(journal: Journal, commit: Commit): Journal {
-  const view = { commit };
+/** Returns a view of the journal whose commits go through `commit`. All but `others` are the journal's own members. */
+export function withCommit(journal: Journal, commit: Commit, others: Partial<Journal> = {}): Journal {
+  const view = { ...others, commit };
   for (let owner = journal; owner !== Object.prototype; owner = Object.getPrototypeOf(owner)) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
       if (name in view) continue;

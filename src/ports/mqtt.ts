@@ -1,6 +1,6 @@
 /** What the MQTT broker needs from the embedded NATS server: the nodes that hold the connections, and the subjects. */
 import type { ByteText } from "../protocol/bytes/byte_text.ts";
-import type { BrokerEvent, MqttMessage, NatsParts, NodeRequest } from "../protocol/mqtt/mod.ts";
+import type { MqttMessage, NatsParts, NodeEvent, NodeRequest } from "../protocol/mqtt/mod.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { Cancel } from "./clock.ts";
 import type { RightsSource } from "./mqtt_rights.ts";
@@ -27,7 +27,7 @@ export interface NodeLink {
   readonly node: string;
   /** About how many bytes wait to be sent. */
   readonly backlog: number;
-  send(event: BrokerEvent): void;
+  send(event: NodeEvent): void;
 }
 
 export interface NodeListener {

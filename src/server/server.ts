@@ -1,7 +1,7 @@
 /**
  * One streaming server. It recovers its store, assembles and starts its components, and stops them in reverse order.
  */
-import { type Commit, type Journal, withCommit } from "../ports/journal.ts";
+import { type Commit, isClusterJournal, type Journal, withCommit } from "../ports/journal.ts";
 import { StoreFailed } from "../ports/store.ts";
 import type { Histogram } from "../protocol/monitoring/histogram.ts";
 import { decodeTimeRecord, encodeTimeRecord, isSameClock } from "../protocol/elapsed_time.ts";
@@ -117,7 +117,8 @@ export class StreamingServer {
       journal: found.journal,
       admission: () => this.#parts.memory,
     };
-    const journal = this.journal = withCommit(found.journal, admittedCommit(this.#commitTo(found.journal), admitting));
+    const commit = admittedCommit(this.#commitTo(found.journal), admitting);
+    const journal = this.journal = withCommit(found.journal, commit, this.#plannedTransfers(found.journal));
     this.#timeRecorder = new TimeRecorder(journal, machine, clock);
     this.#losses = new Losses(recorder.channels, found.recovered?.losses);
     for (const text of this.#losses.texts) log.error(text);
@@ -238,7 +239,9 @@ export class StreamingServer {
   }
 
   async #stop(): Promise<void> {
-    this.mqtt?.follow();
+    const { mqtt } = this;
+    if (this.#deps.settings.clustered && mqtt !== undefined) await mqtt.whileIdle(async () => mqtt.follow());
+    else mqtt?.follow();
     this.publisher.flush();
     // An ack that is not committed costs a redelivery. In a cluster the next leader has received it too.
     if (!this.#deps.settings.clustered && this.#parts.jetstream !== undefined) {
@@ -262,6 +265,12 @@ export class StreamingServer {
       await this.recorder.policy.close();
       await this.#deps.store.close();
     }
+  }
+
+  /** The MQTT broker finishes its requests before every transfer that an operator or a client asks for. */
+  #plannedTransfers(journal: Journal): Partial<Journal> {
+    if (!isClusterJournal(journal)) return {};
+    return { handOver: (target) => this.mqtt?.whileIdle(() => journal.handOver(target)) ?? journal.handOver(target) };
   }
 
   /** Composes the steps that precede the journal's own commit. */

@@ -102,7 +102,16 @@ export type NodeRequest =
   /** The node will send nothing more about the connection. */
   | { readonly kind: "forget"; readonly connection: number }
   /** The first request on a link. `attempt` counts the links of the node's process, which `process` identifies. */
-  | { readonly kind: "hello"; readonly node: string; readonly process: string; readonly attempt: number }
+  | {
+    readonly kind: "hello";
+    readonly node: string;
+    readonly process: string;
+    readonly attempt: number;
+    /** The nodes of the last `pause`, which must attach first. Absent up to release 1.7.0, whose nodes cannot pause. */
+    readonly awaited?: readonly string[];
+  }
+  /** The reply to `pause`. No numbered request and no message with QoS 0 follows it before `resume`. */
+  | { readonly kind: "paused"; readonly round: number }
   /** The node has no other connections than those that it has attached. */
   | { readonly kind: "attached" };
 
@@ -150,6 +159,13 @@ export type BrokerEvent =
   | { readonly kind: "evicted"; readonly connection: number; readonly reason: number; readonly text?: string }
   /** The broker has forgotten the connection, which must attach again. */
   | { readonly kind: "detached"; readonly connection: number };
+
+export type NodeEvent =
+  | BrokerEvent
+  /** The leader is about to change. `nodes` have connections. See `server/mqtt/transfers.ts`. */
+  | { readonly kind: "pause"; readonly round: number; readonly nodes: readonly string[] }
+  /** The leader has not changed after all. */
+  | { readonly kind: "resume" };
 
 /** A delivery's usual packet identifier follows from its position, so every broker chooses the same without storing it. */
 export function packetIdOf(sequence: Sequence): number {

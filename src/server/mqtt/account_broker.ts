@@ -43,6 +43,8 @@ import type { SessionRecord } from "./records.ts";
 /** After a commit that found the disk full, requests that need space are refused for this time. */
 const FULL_TIME: Millis = 3_000;
 
+const SETTLE_INTERVAL: Millis = 5;
+
 const ACKS: ReadonlySet<ConnectionRequest["kind"]> = new Set(["received", "completed", "drained"]);
 
 /** How an account's broker begins. */
@@ -80,6 +82,8 @@ export class AccountBroker {
   #isRecovered = false;
   /** Whether some of the tasks that have waited for the recovery have yet to run. */
   #hasBacklog = true;
+  /** The connections whose requests wait for a SUBSCRIBE. */
+  #subscribing = 0;
   #tap: AccountTap | undefined;
   #handlers: Handlers | undefined;
   #dueWills: Will[] = [];
@@ -142,6 +146,23 @@ export class AccountBroker {
       });
     });
 
+  /** Resolves when the requests so far are finished and committed, also the deferred writes, or the broker has ended. */
+  async settle(mayGoOn: () => boolean): Promise<void> {
+    const commit = ({ log, captures }: AccountParts) => {
+      log.commitRemovals();
+      return this.#subscribing === 0 && captures.isIdle;
+    };
+    try {
+      while (!this.#isClosed && mayGoOn()) {
+        // A message with QoS 0 begins to wait for its queue only after the commit.
+        if (await this.run(commit) && this.#ready.parts.order.waitingBytes === 0) return;
+        await sleep(this.#deps.clock, SETTLE_INTERVAL);
+      }
+    } catch (error) {
+      if (!(error instanceof NotCommitted)) throw error;
+    }
+  }
+
   receive(peer: Peer, request: ConnectionRequest): void {
     this.#schedule(() => this.#handleOrHold(peer, request));
   }
@@ -163,6 +184,7 @@ export class AccountBroker {
     if (this.#isRecovered) this.#handlers?.reassignment.maintain();
     if (this.#isRecovered) {
       parts?.accepted.maintain();
+      this.#handlers?.sessions.ended.resume();
       if (parts?.expiry.isDue) this.#schedule(() => parts.expiry.run(this.#ready.sessions.all));
       this.#handlers?.statistics.maintain();
     }
@@ -264,6 +286,7 @@ export class AccountBroker {
     // A takeover may end the connection before its DISCONNECT has its turn.
     if (kind === "close" && !request.keepsWill && peer.session) this.#ready.sessions.revokeWill(peer.session);
     if (peer.held !== undefined) return void peer.held.push(request);
+    this.#subscribing++;
     return this.#takeTurn(this.#handleHeld(peer, peer.held = [request]));
   }
 
@@ -285,6 +308,7 @@ export class AccountBroker {
       }
     }
     peer.held = undefined;
+    this.#subscribing--;
   }
 
   #handle(peer: Peer, request: ConnectionRequest): Awaitable<void> {
@@ -294,9 +318,8 @@ export class AccountBroker {
     const { session } = peer;
     if (request.kind !== "close") return session && this.#handleInSession(peer, session, request);
     peer.isGone = true;
-    const reply = () => log.afterQuorum(() => peer.reply(request.number, [Reason.success]), session);
-    const closed = session && sessions.close(session, request.keepsWill, request.expiry);
-    return isLater(closed) ? closed.then(reply) : reply();
+    if (session !== undefined) sessions.close(session, request.keepsWill, request.expiry);
+    log.afterQuorum(() => peer.reply(request.number, [Reason.success]), session);
   }
 
   #handleInSession(peer: Peer, session: Session, request: ConnectionRequest): Awaitable<void> {

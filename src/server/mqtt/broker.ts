@@ -20,6 +20,7 @@ import { inspectorOf } from "./inspection.ts";
 import { RecordInvalid, STREAM_NAME } from "./records.ts";
 import { Peer } from "./session.ts";
 import { StreamOutcomes } from "./stream_outcomes.ts";
+import { Transfers } from "./transfers.ts";
 
 /** An account is recovered at most once in this time. */
 const RECOVERY_INTERVAL: Millis = 1_000;
@@ -74,6 +75,7 @@ export class Broker implements MqttInspector {
   readonly #terms = new Map<string, number>();
   readonly #services = new Map<string, Cancel>();
   readonly #server: AccountDependencies["server"];
+  readonly #transfers: Transfers;
   #stopServing: Cancel | undefined;
 
   constructor(deps: BrokerDependencies) {
@@ -82,6 +84,12 @@ export class Broker implements MqttInspector {
     this.#server = { release: deps.release, startedAt: deps.clock.now() };
     this.#problems = new LimitedLog(deps.log, deps.clock, "MQTT problems");
     deps.publisher.observer = this.#outcomes;
+    this.#transfers = new Transfers({
+      clock: deps.clock,
+      hasConnections: (link) => (this.#links.get(link)?.size ?? 0) > 0,
+      settle: (mayGoOn) => Promise.all(this.#accounts.values().map(({ broker }) => broker.settle(mayGoOn))),
+      handle: (link, request) => this.#receive(link, request),
+    });
   }
 
   get status(): MqttStatus {
@@ -124,12 +132,19 @@ export class Broker implements MqttInspector {
     this.#openStoredAccounts();
     this.#servePublishes();
     this.#stopServing = this.#deps.host.serve(this.#term, {
-      received: (link, request) => this.#receive(link, request),
+      received: (link, request) => this.#transfers.receive(link, request),
       closed: (link, isLost) => this.#closed(link, isLost),
     });
   }
 
+  /** Runs a planned transfer of the leadership, or a stop, at a point where no client's request is unfinished. */
+  whileIdle(transfer: () => Promise<void>): Promise<void> {
+    const isServing = this.#stopServing !== undefined && this.#deps.journal.mayServe;
+    return isServing ? this.#transfers.during(transfer) : transfer();
+  }
+
   follow(): void {
+    this.#transfers.clear();
     this.#stopServing?.();
     this.#stopServing = undefined;
     for (const { broker } of this.#accounts.values()) broker.close();
@@ -279,6 +294,7 @@ export class Broker implements MqttInspector {
   #receive(link: NodeLink, request: NodeRequest): void {
     if (request.kind === "hello") return void this.#links.set(link, new Map());
     if (request.kind === "attached") return this.#closeUnattached(link);
+    if (request.kind === "paused") return;
     const connections = this.#links.get(link);
     if (request.kind === "connect" || request.kind === "attach") this.#addPeer(link, request);
     if (request.kind === "forget") {
@@ -308,6 +324,7 @@ export class Broker implements MqttInspector {
   }
 
   #closed(link: NodeLink, isLost: boolean): void {
+    this.#transfers.closed(link);
     for (const { peer, account } of this.#links.get(link)?.values() ?? []) {
       account.peers.delete(peer);
       account.broker.detach(peer);

@@ -43,12 +43,12 @@ export function inspectorOf(run: Run): AccountInspector {
         return session && detailsOf(account, session);
       }),
     removeSession: (clientId, id) =>
-      run(async (_, sessions) => {
+      run((_, sessions) => {
         const session = sessions.all.get(clientId);
         if (session === undefined || session.id !== (id ?? session.id)) return false;
         const text = sessions.refusalToRemove(session);
         if (text !== undefined) return { kind: "refused", text } as const;
-        await sessions.remove(session);
+        sessions.remove(session);
         return true;
       }),
     retained: (filter, range = {}) =>

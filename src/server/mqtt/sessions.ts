@@ -1,14 +1,14 @@
 /** The life of an account's sessions: connect, takeover, close, the timers for wills and expiry, and the end. */
 import { NODE_TIMEOUT } from "../../ports/mqtt.ts";
 import { type Claim, type ConnectRequest, NEVER_EXPIRES, Reason } from "../../protocol/mqtt/mod.ts";
-import { type Awaitable, type Millis, millisFromNanos } from "../../protocol/units.ts";
+import { type Millis, millisFromNanos } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
+import { EndedQueues } from "./ended_queues.ts";
 import { Queue } from "./queue.ts";
 import { encodeRecord, Kind, type SessionRecord } from "./records.ts";
 import { RetainedFeed } from "./retained_feed.ts";
 import { newSession, type Peer, recordAt, type Session } from "./session.ts";
 import { type Admitted, SessionAdmission } from "./session_admission.ts";
-import { handOver } from "./subscribing.ts";
 import { publishWill, storeWill } from "./wills.ts";
 
 /** How long a takeover waits for the node of the earlier connection to say how that has ended. */
@@ -20,6 +20,7 @@ const TIMER_MAX: Millis = 3_600_000;
 export class Sessions {
   /** By client id. */
   readonly all = new Map<string, Session>();
+  readonly ended: EndedQueues;
   readonly #parts: AccountParts;
   readonly #admission: SessionAdmission;
   /** The previous broker's {@link unwritten} records, by token. */
@@ -28,6 +29,7 @@ export class Sessions {
   constructor(parts: AccountParts, inherited: readonly SessionRecord[]) {
     this.#inherited = new Map(inherited.map((record) => [record.token, record]));
     this.#parts = parts;
+    this.ended = new EndedQueues(parts);
     this.#admission = new SessionAdmission(parts);
   }
 
@@ -47,7 +49,7 @@ export class Sessions {
     else this.#setTimer(session, 0, () => this.#doWhatIsDue(session));
   }
 
-  connect(peer: Peer, request: ConnectRequest & { readonly number: number }): Awaitable<void> {
+  connect(peer: Peer, request: ConnectRequest & { readonly number: number }): void {
     if (peer.isGone) return;
     this.#inherited.delete(peer.token);
     const present = this.all.get(request.clientId);
@@ -67,8 +69,8 @@ export class Sessions {
     if ("reason" in admitted) return peer.reply(request.number, [admitted.reason], admitted.text);
     if (present === undefined) return this.#open(peer, request, undefined, admitted);
     if (ends || willTimeOf(present) <= now) this.#publishWill(present);
-    if (!ends) return this.#open(peer, request, present, admitted);
-    return Promise.resolve(this.#end(present)).then(() => this.#open(peer, request, undefined, admitted));
+    if (ends) this.#end(present);
+    this.#open(peer, request, ends ? undefined : present, admitted);
   }
 
   attach(peer: Peer, { clientId }: Claim): void {
@@ -93,7 +95,7 @@ export class Sessions {
   }
 
   /** The session's connection has ended. */
-  close(session: Session, keepsWill: boolean, expiry = session.record.expiry): Awaitable<void> {
+  close(session: Session, keepsWill: boolean, expiry = session.record.expiry): void {
     const { record, waiting = [] } = session;
     // Its records promise nothing: a recovery that finds them ends the session again.
     const isSpent = !keepsWill && record.expiry === 0 && session.will === undefined && !session.queue.mayHaveShared &&
@@ -119,13 +121,13 @@ export class Sessions {
   }
 
   /** Ends a session at an operator's request. A full disk cancels its will. */
-  remove(session: Session): Awaitable<void> {
+  remove(session: Session): void {
     if (session.peer !== undefined) this.#evict(session.peer, Reason.administrativeAction);
     this.#unbind(session);
     if (this.#parts.log.isWritable) this.#publishWill(session);
     else this.revokeWill(session);
     for (const retry of session.waiting?.splice(0) ?? []) retry();
-    return this.#end(session);
+    this.#end(session);
   }
 
   revokeWill(session: Session): void {
@@ -236,7 +238,7 @@ export class Sessions {
   }
 
   /** For a session without a connection. What needs space waits while the disk is full. */
-  #doWhatIsDue(session: Session): Awaitable<void> {
+  #doWhatIsDue(session: Session): void {
     const { log, log: { isWritable } } = this.#parts;
     const now = this.#nowOf(session);
     if (isWritable && willTimeOf(session) <= now) this.#publishWill(session);
@@ -273,9 +275,8 @@ export class Sessions {
     session.isUnsaved = false;
   }
 
-  #end(session: Session, isDeferred = false): Awaitable<void> {
+  #end(session: Session, isDeferred = false): void {
     const { log, subscriptions } = this.#parts;
-    const needsHandOver = hasSharedMessages(session);
     const records = [session, ...session.subscriptions.values(), ...session.receipts.values()];
     session.cancelTimer?.();
     session.hasEnded = true;
@@ -283,18 +284,17 @@ export class Sessions {
     this.#admission.count(session);
     this.all.delete(session.record.clientId);
     for (const subscription of [...session.subscriptions.values()]) subscriptions.remove(subscription);
-    const remove = () => {
-      for (const { sequence } of records) {
-        if (isDeferred) log.discardDeferred(sequence);
-        else log.remove(sequence);
-      }
-      log.after(() => session.queue.clear());
-    };
-    return needsHandOver ? handOver(this.#parts, session).then(remove) : remove();
+    const mayMove = hasSharedMessages(session) && subscriptions.sharedCount > 0;
+    if (mayMove) this.ended.add(session);
+    for (const { sequence } of records) {
+      if (isDeferred) log.discardDeferred(sequence);
+      else log.remove(sequence);
+    }
+    if (!mayMove) log.after(() => session.queue.clear());
   }
 
   /** Replaces the session's timer. A timer that is replaced after it has fired does nothing either. */
-  #setTimer(session: Session, delay: Millis, task: () => Awaitable<void>): void {
+  #setTimer(session: Session, delay: Millis, task: () => void): void {
     const { clock, schedule } = this.#parts;
     let isCancelled = false;
     session.cancelTimer?.();

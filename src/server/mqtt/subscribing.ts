@@ -1,13 +1,11 @@
 /** SUBSCRIBE and UNSUBSCRIBE, and the messages that a session gets or gives up because of them. */
 import { StoreFailed } from "../../ports/store.ts";
-import { Pauses } from "../../ports/time_slices.ts";
 import { parseFilter, Reason, type SubscriptionRequest, type TopicFilter } from "../../protocol/mqtt/mod.ts";
 import { classOfSession, refusalOfMemory } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { RECORD_BYTES } from "./records.ts";
 import { RetainedFeed } from "./retained_feed.ts";
 import type { Peer, Session, Subscription } from "./session.ts";
-import { SessionLog } from "./session_log.ts";
 import type { Statistics } from "./statistics.ts";
 import { removeSubscription, storeSubscription, updateSubscription } from "./subscription_records.ts";
 import { memoryOf } from "./subscriptions.ts";
@@ -134,27 +132,4 @@ export function unsubscribe(
     return Reason.success;
   });
   parts.log.afterQuorum(() => peer.reply(number, reasons));
-}
-
-/**
- * Moves the messages that an ending session has for shared subscriptions to other members. A QoS 2 message that may have
- * been sent stays, because its client may have processed it.
- */
-export async function handOver({ log, router, subscriptions, clock }: AccountParts, { queue }: Session): Promise<void> {
-  await log.settled();
-  const pauses = new Pauses(clock);
-  for (const sequence of log.sequencesOf(queue.entrySubject)) {
-    const queued = log.isRemoving(sequence) ? undefined : await queue.read(sequence);
-    if (queued === undefined || queued.message.lifetime === 0) continue;
-    const filter = parseFilter(queued.entry.shared);
-    const mayMove = filter !== undefined && (queued.entry.qos === 1 || sequence > queue.sent);
-    const successor = mayMove ? subscriptions.successorIn(filter, queued.message) : undefined;
-    if (successor !== undefined) {
-      log.discard(router.route(queued.message, [successor], SessionLog.tombstone(sequence)));
-      log.discard(sequence);
-      if (queued.entry.qos === 2) log.discard(sequence + 1);
-      await log.whenReady();
-    }
-    if (pauses.isDue) await pauses.pause();
-  }
 }

@@ -45,12 +45,15 @@ interface Node {
 export class Subscriptions implements Evictable {
   count = 0;
   sharedCount = 0;
+  /** How many shared subscriptions have got their first member. */
+  groupsBegun = 0;
   /** Their estimated memory. */
   bytes = 0;
   readonly #tap: Pick<AccountTap, "listen">;
   readonly #rights: Rights;
   readonly #nodes = new Map<string, Node>();
   readonly #trie = new SubjectMap<Node>();
+  readonly #groupNumbers = new WeakMap<Set<Subscription>, number>();
   readonly #cache = new Map<string, readonly Node[]>();
   #cachedBytes = 0;
   #memory: EvictableMemory | undefined;
@@ -66,7 +69,11 @@ export class Subscriptions implements Evictable {
     const { session, filter, pattern, group } = subscription;
     const replaced = session.subscriptions.get(filter);
     const node = this.#nodeOf(pattern);
-    if (group !== "" && !node.groups?.has(group)) (node.groups ??= new Map()).set(group, new Set());
+    if (group !== "" && !node.groups?.has(group)) {
+      const members = new Set<Subscription>();
+      (node.groups ??= new Map()).set(group, members);
+      this.#groupNumbers.set(members, ++this.groupsBegun);
+    }
     (node.groups?.get(group) ?? node.plain).add(subscription);
     if (session.peer !== undefined) this.#countOnline(node, 1);
     this.count++;
@@ -138,6 +145,12 @@ export class Subscriptions implements Evictable {
     const members = this.#nodes.get(pattern)?.groups?.get(group);
     const member = members && choose(members, message, this.#rights, mustBePermitted);
     return member && recipientOf(member, message);
+  }
+
+  /** Returns {@link groupsBegun} as of the shared subscription's beginning; Infinity if it has no member. */
+  numberOf({ pattern, group }: Pick<Subscription, "pattern" | "group">): number {
+    const members = this.#nodes.get(pattern)?.groups?.get(group);
+    return (members && this.#groupNumbers.get(members)) ?? Infinity;
   }
 
   #nodeOf(pattern: string): Node {

@@ -1,6 +1,6 @@
 /** The broker's links to the other nodes. A node has one at a time. */
 import { NODE_TIMEOUT, type NodeLink, type NodeListener } from "../../../ports/mqtt.ts";
-import { type BrokerEvent, Link, type NodeRequest } from "../../../protocol/mqtt/mod.ts";
+import { Link, type NodeEvent, type NodeRequest } from "../../../protocol/mqtt/mod.ts";
 import { type LinkEnd, type NodeChannel, TICK } from "./node_channel.ts";
 
 const encoder = new TextEncoder();
@@ -10,7 +10,7 @@ class RemoteNode implements NodeLink {
   silentTicks = 0;
   isClosed = false;
 
-  constructor(readonly address: string, readonly end: LinkEnd<BrokerEvent, NodeRequest>) {}
+  constructor(readonly address: string, readonly end: LinkEnd<NodeEvent, NodeRequest>) {}
 
   get node(): string {
     return this.hello?.node ?? "";
@@ -20,7 +20,7 @@ class RemoteNode implements NodeLink {
     return this.end.link.backlog;
   }
 
-  send(event: BrokerEvent): void {
+  send(event: NodeEvent): void {
     if (!this.isClosed) this.end.send(event);
   }
 }

@@ -1,6 +1,7 @@
 /**
  * One connection's requests to the broker. It keeps each until its reply, repeats it to a new broker, and hands out the
- * replies in the order of the requests. It outlives the connection until the broker has recorded the close.
+ * replies in the order of the requests. It outlives the connection until the broker has recorded the close. While no broker
+ * takes requests, it holds the messages with QoS 0 among them, and sends each once.
  */
 import type {
   BrokerEvent,
@@ -28,9 +29,11 @@ export interface RequestOwner {
 }
 
 interface Pending {
-  readonly request: NodeRequest & NumberedRequest;
+  readonly request: NodeRequest & NumberedRequest & { readonly number: number };
   readonly done: (reply: Reply) => void;
   readonly size: number;
+  /** A message with QoS 0 that precedes the request, until it is sent. */
+  held: MqttMessage | undefined;
   wasSent: boolean;
   reply: Reply | undefined;
 }
@@ -48,6 +51,8 @@ export class BrokerRequests implements Attachment {
   #castBytes = 0;
   /** Whether any broker may know of the connection. */
   #isKnown = false;
+  /** Whether the broker has forgotten the connection during a pause. */
+  #isDetached = false;
   #isClosing = false;
   #hasWill = false;
   /** The number of the first request with a final refusal. */
@@ -67,23 +72,24 @@ export class BrokerRequests implements Attachment {
     this.request({ kind: "connect", ...this.#claim, ...request }, done);
   }
 
-  request(request: NumberedRequest, done: (reply: Reply) => void): void {
+  request(request: NumberedRequest, done: (reply: Reply) => void, held?: MqttMessage): void {
     if (this.#isClosing) return;
     const number = ++this.#lastNumber;
     const numbered = Object.assign(request, { number, connection: this.#owner.id });
     const size = this.#castBytes + weightOf(request);
     this.#castBytes = 0;
     this.#count(size);
-    const pending: Pending = { request: numbered, done, size, wasSent: false, reply: undefined };
+    const pending: Pending = { request: numbered, done, size, held, wasSent: false, reply: undefined };
     this.#pending.set(number, pending);
     this.#isClosing = request.kind === "close";
-    if (this.#maySend(number, request) && this.#uplink.send(numbered)) this.#isKnown = pending.wasSent = true;
+    if (this.#uplink.isOpen) this.#send(pending);
   }
 
-  /** Sends a message with QoS 0, which is lost if there is no broker. */
+  /** Sends a message with QoS 0, which is lost if its broker or its link fails. */
   cast(message: MqttMessage): void {
-    this.#uplink.send({ kind: "cast", connection: this.#owner.id, message });
     this.#castBytes += sizeOf(message);
+    if (!this.#uplink.isOpen) return this.request({ kind: "barrier" }, () => {}, message);
+    this.#uplink.send({ kind: "cast", connection: this.#owner.id, message });
     // Only a request counts towards the node's limit, so each connection may leave no more than its share uncounted.
     const { pendingLimit, attachments } = this.#uplink;
     if (this.#castBytes >= Math.min(WINDOW_BYTES / 4, pendingLimit / attachments.size)) {
@@ -123,16 +129,16 @@ export class BrokerRequests implements Attachment {
   }
 
   attach(): void {
+    this.#isDetached = !this.#uplink.isOpen;
+    if (this.#isDetached) return;
     this.#isKnown = true;
     if (!this.#isConnecting) this.#uplink.send({ kind: "attach", connection: this.#owner.id, ...this.#claim });
-    for (const [number, pending] of [...this.#pending]) {
-      const { request, reply, wasSent: isRepeated } = pending;
-      if (reply !== undefined || !this.#maySend(number, request)) continue;
-      pending.wasSent = true;
-      this.#uplink.send(
-        request.kind === "connect" || request.kind === "publish" ? { ...request, isRepeated } : request,
-      );
-    }
+    for (const pending of [...this.#pending.values()]) this.#send(pending);
+  }
+
+  resume(): void {
+    if (this.#isDetached) return this.attach();
+    for (const pending of [...this.#pending.values()]) if (!pending.wasSent) this.#send(pending);
   }
 
   received(event: BrokerEvent): void {
@@ -147,6 +153,8 @@ export class BrokerRequests implements Attachment {
   }
 
   stranded(): void {
+    // The outage may last for hours, and a message with QoS 0 is not expected that late.
+    for (const pending of this.#pending.values()) pending.held = undefined;
     this.#owner.stranded();
   }
 
@@ -168,8 +176,14 @@ export class BrokerRequests implements Attachment {
     this.#uplink.pendingBytes += bytes;
   }
 
-  #maySend(number: number, { kind }: NumberedRequest): boolean {
-    return kind !== "publish" || number < this.#refusedAt;
+  #send(pending: Pending): void {
+    const { request, reply, held: message, wasSent: isRepeated } = pending;
+    if (reply !== undefined || (request.kind === "publish" && request.number >= this.#refusedAt)) return;
+    this.#isKnown = pending.wasSent = true;
+    pending.held = undefined;
+    if (message !== undefined) this.#uplink.send({ kind: "cast", connection: this.#owner.id, message });
+    const isMarked = isRepeated && (request.kind === "connect" || request.kind === "publish");
+    this.#uplink.send(isMarked ? { ...request, isRepeated } : request);
   }
 
   #replied(reply: Reply): void {

@@ -1,6 +1,6 @@
 /**
  * The messages to one connection, and their acks. A new broker sends again what it does not know to be acknowledged. The
- * client sees none of that: it gets each queued message once per connection.
+ * client sees none of that: it gets each PUBLISH and each PUBREL of a queued message once per connection.
  */
 import type { Cancel } from "../../../ports/clock.ts";
 import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
@@ -30,6 +30,8 @@ interface InFlight {
   readonly sequence: Sequence;
   /** The packet that the client must send next. With `pubrel` the broker's commit is awaited instead. */
   awaits: AckPacket["type"];
+  /** The number of completions before its PUBREC was passed on. */
+  completions?: number;
   /** Kept only if it may be sent again, with the time at which it last was. */
   resend?: { readonly kept: KeptDelivery; at: Millis } | undefined;
 }
@@ -46,6 +48,12 @@ export class Deliveries {
   /** By packet identifier. */
   readonly #inFlight = new Map<number, InFlight>();
   #lastSequence: Sequence = 0;
+  /**
+   * The QoS 2 deliveries whose end may not be committed, with the ordinal of that completion. A broker commits a PUBREC
+   * with all that precedes it, so each release empties this up to there, and it stays within the window.
+   */
+  #completed: Map<Sequence, number> | undefined;
+  #completions = 0;
   #aliases: Map<string, number> | undefined;
   #cancelTimer: Cancel | undefined;
 
@@ -54,7 +62,7 @@ export class Deliveries {
   }
 
   deliver(delivery: Delivery): void {
-    const { client, port, requests, terms } = this.#shared;
+    const { client, port, terms } = this.#shared;
     const { qos, sequence } = delivery;
     if (qos === 0) {
       // The other half is left for acks and queued messages, which must not make the client a slow consumer.
@@ -66,7 +74,7 @@ export class Deliveries {
     const id = delivery.id ?? packetIdOf(sequence);
     const known = this.#inFlight.get(id);
     if (known?.sequence === sequence) {
-      if (known.awaits === PacketType.pubrel) requests.acknowledge("received", sequence);
+      if (known.awaits === PacketType.pubrel) this.#received(known);
       return;
     }
     if (sequence <= this.#lastSequence) return this.#skip(delivery);
@@ -82,8 +90,9 @@ export class Deliveries {
       if (resend !== undefined) this.#resendLater();
     } else if (qos === 2 && delivery.isDuplicate) {
       // The client may hold the identifier from an earlier connection, and only PUBREL frees it.
-      this.#inFlight.set(id, { sequence, awaits: PacketType.pubrel });
-      requests.acknowledge("received", sequence);
+      const unsent: InFlight = { sequence, awaits: PacketType.pubrel };
+      this.#inFlight.set(id, unsent);
+      this.#received(unsent);
     } else this.#skip(delivery);
   }
 
@@ -99,8 +108,13 @@ export class Deliveries {
   /** The broker has committed the PUBREC. */
   release(sequence: Sequence, id = packetIdOf(sequence)): void {
     const { client, terms } = this.#shared;
+    if (this.#completed?.has(sequence) === true) return this.#complete(sequence);
     const known = this.#inFlight.get(id);
     if (known?.awaits === PacketType.pubcomp) return;
+    for (const [each, ordinal] of this.#completed ?? []) {
+      if (ordinal > (known?.completions ?? 0)) break;
+      this.#completed?.delete(each);
+    }
     this.#cancelResend(known);
     this.#inFlight.set(id, { sequence, awaits: PacketType.pubcomp });
     client.write(encodeAck(terms.version, PacketType.pubrel, id, Reason.success));
@@ -113,9 +127,23 @@ export class Deliveries {
     if (known?.awaits !== type) return;
     const isEnd = type !== PacketType.pubrec || isFailure(reason);
     this.#cancelResend(known);
-    if (isEnd) this.#inFlight.delete(id);
-    else known.awaits = PacketType.pubrel;
-    this.#shared.requests.acknowledge(isEnd ? "completed" : "received", known.sequence);
+    if (!isEnd) return this.#received(known);
+    this.#inFlight.delete(id);
+    if (type === PacketType.pubcomp) this.#complete(known.sequence);
+    else this.#shared.requests.acknowledge("completed", known.sequence);
+  }
+
+  #received(delivery: InFlight): void {
+    delivery.awaits = PacketType.pubrel;
+    delivery.completions = this.#completions;
+    this.#shared.requests.acknowledge("received", delivery.sequence);
+  }
+
+  #complete(sequence: Sequence): void {
+    const completed = this.#completed ??= new Map();
+    completed.delete(sequence);
+    completed.set(sequence, ++this.#completions);
+    this.#shared.requests.acknowledge("completed", sequence);
   }
 
   /** A repeated PUBREC gets its PUBREL again. */

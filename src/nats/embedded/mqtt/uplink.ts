@@ -4,7 +4,7 @@
  */
 import type { Cancel } from "../../../ports/clock.ts";
 import { NODE_TIMEOUT, type NodeLink, type NodeListener } from "../../../ports/mqtt.ts";
-import { type BrokerEvent, type NodeRequest, textOf } from "../../../protocol/mqtt/mod.ts";
+import { type BrokerEvent, type NodeEvent, type NodeRequest, textOf } from "../../../protocol/mqtt/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type NodeChannel, TICK } from "./node_channel.ts";
 
@@ -21,6 +21,8 @@ export interface Attachment {
   readonly hasUnsentWill: boolean;
   /** Claims the session again, and repeats the requests that have no reply. */
   attach(): void;
+  /** Sends what it has held during a pause. */
+  resume(): void;
   received(event: BrokerEvent): void;
   /** The broker of a new term has appeared. It is not to blame for the time that requests have waited so far. */
   brokerChanged(): void;
@@ -52,6 +54,8 @@ export class Uplink {
   readonly #identity: { readonly node: string; readonly process: string };
   #local: LocalBroker | undefined;
   #current: Current | undefined;
+  /** Set while the current link is paused, and until the next one: the nodes that the next broker must wait for. */
+  #pausedWith: readonly string[] | undefined;
   #attempts = 0;
   #highestTerm = -Infinity;
   /** Since the last frame of any broker. */
@@ -64,6 +68,11 @@ export class Uplink {
     this.#channel = channel;
     this.#identity = identity;
     channel?.listen((term, from) => this.#consider(from, Number(textOf(term))), channel.beacons);
+  }
+
+  /** Whether a broker takes numbered requests and messages with QoS 0. Otherwise the connections hold them. */
+  get isOpen(): boolean {
+    return this.#current !== undefined && this.#pausedWith === undefined;
   }
 
   /** Returns `false` if there is no link. Even otherwise the request may be lost with its link. */
@@ -111,7 +120,9 @@ export class Uplink {
     if (isNewTerm) { for (const attachment of this.attachments.values()) attachment.brokerChanged(); }
     this.#highestTerm = Math.max(this.#highestTerm, term);
     this.#current = typeof broker === "string" ? this.#openRemote(broker, term) : this.#openLocal(broker);
-    this.send({ kind: "hello", ...this.#identity, attempt: ++this.#attempts });
+    const awaited = this.#pausedWith ?? [];
+    this.#pausedWith = undefined;
+    this.send({ kind: "hello", ...this.#identity, attempt: ++this.#attempts, awaited });
     // After a partition, beacons of a known term may be those of a broker that has stopped. Wills wait for its reply.
     const holdsWills = typeof broker === "string" && !isNewTerm;
     for (const attachment of [...this.attachments.values()]) {
@@ -154,7 +165,7 @@ export class Uplink {
       hasReplied = true;
       for (const event of events) this.#dispatch(event);
     });
-    const end = channel.open<NodeRequest, BrokerEvent>(broker, address);
+    const end = channel.open<NodeRequest, NodeEvent>(broker, address);
     // The new broker gets some time to reply, but a link that never works must not keep the connections open.
     this.#silentTicks = Math.min(this.#silentTicks, GIVE_UP_TIME / TICK - 2);
     return { broker, term, send: end.send, heartbeat: end.heartbeat, close: () => channel.stopListening(address) };
@@ -164,7 +175,13 @@ export class Uplink {
     for (const attachment of this.attachments.values()) if (attachment.hasUnsentWill) attachment.attach();
   }
 
-  #dispatch(event: BrokerEvent): void {
-    this.attachments.get(event.connection)?.received(event);
+  #dispatch(event: NodeEvent): void {
+    if (event.kind === "pause") {
+      this.#pausedWith = event.nodes;
+      this.send({ kind: "paused", round: event.round });
+    } else if (event.kind === "resume") {
+      this.#pausedWith = undefined;
+      for (const attachment of [...this.attachments.values()]) attachment.resume();
+    } else this.attachments.get(event.connection)?.received(event);
   }
 }
