@@ -6,6 +6,8 @@
 const SMALLEST = 32;
 /** A single shard is split instead of growing beyond this many slots. */
 const SINGLE_MAX = 32_768;
+/** A shard is halved when fewer of its slots than this share are in use. */
+const SPARSE = 1 / 16;
 const SHARDS = 256;
 const SHARD_SHIFT = 24;
 
@@ -52,7 +54,8 @@ export class HashSlots {
       gap = slot;
     }
     slots[gap] = 0;
-    this.#counts[shard]!--;
+    if (--this.#counts[shard]! >= SPARSE * slots.length || slots.length === SMALLEST) return;
+    this.#copy(slots, this.#shards[shard] = new Uint32Array(slots.length / 2));
   }
 
   /** Returns all ids in a single shard. */

@@ -7,7 +7,8 @@ export const PAGE_ROWS = 1 << PAGE_SHIFT;
 
 /**
  * The cells of a subject: the location and hash of its name, its message count, and its first and last sequence in two
- * cells each. An unused row has length 0, and its `START` is the next unused id. Stream summaries store this layout.
+ * cells each. An unused row has length 0, and its `START` is the next unused id of its page. Stream summaries store this layout, with
+ * one list of unused ids for all pages.
  */
 export const START = 0, LENGTH = 1, HASH = 2, COUNT = 3, FIRST = 4, LAST = 6, CELLS = 8;
 const HALF = 2 ** 32;
@@ -26,6 +27,11 @@ export class SubjectPage {
   #used: Offset;
   /** The sum of the lengths of this page's names. */
   nameBytes = 0;
+  /** The rows that have been in use, and the subjects in them. */
+  rows = 0;
+  size = 0;
+  /** The first unused id among those rows; 0 if there is none. */
+  free = 0;
   /** A view shares {@link cells}. */
   #isShared = false;
 
@@ -36,11 +42,27 @@ export class SubjectPage {
     this.#used = bytes.length;
   }
 
-  /** Returns a page of rows that a summary has stored. */
-  static restored(cells: Uint32Array, bytes: Uint8Array): SubjectPage {
+  /** Returns a page of rows that a summary has stored. `base` is the id of its first row. */
+  static restored(cells: Uint32Array, bytes: Uint8Array, base: number): SubjectPage {
     const page = new SubjectPage(cells, bytes);
-    for (let at = 0; at < cells.length; at += CELLS) page.nameBytes += cells[at + LENGTH]!;
+    page.rows = cells.length / CELLS;
+    for (let row = page.rows - 1, at = row * CELLS; row >= 0 && base + row > 0; row--, at -= CELLS) {
+      page.nameBytes += cells[at + LENGTH]!;
+      if (page.isUsed(at)) page.size++;
+      else [cells[at + START], page.free] = [page.free, base + row];
+    }
     return page;
+  }
+
+  isUsed(at: number): boolean {
+    return this.cells[at + LENGTH]! > 0 || this.cells[at + COUNT]! > 0;
+  }
+
+  /** Copies what the page shares with the other pages of a summary, so that their memory can be freed. */
+  detach(): void {
+    this.#isShared = true;
+    this.#own();
+    this.#growBytes(0);
   }
 
   /** Returns a view of the current names, unaffected by later changes. */
@@ -50,8 +72,8 @@ export class SubjectPage {
   }
 
   name(at: number): ByteRun {
-    const start = this.cells[at + START]!;
-    return { bytes: this.#bytes, start, end: start + this.cells[at + LENGTH]! };
+    const start = this.cells[at + START] ?? 0;
+    return { bytes: this.#bytes, start, end: start + (this.cells[at + LENGTH] ?? 0) };
   }
 
   holds(at: number, hash: number, bytes: Uint8Array, start: Offset, end: Offset): boolean {
@@ -73,13 +95,17 @@ export class SubjectPage {
     cells[at + HASH] = hash;
     this.#used = copyBytes(bytes, start, end, this.#bytes, this.#used);
     this.nameBytes += end - start;
+    this.size++;
   }
 
-  clear(at: number, nextUnused: number): void {
+  /** `id` is that of the row. */
+  clear(at: number, id: number): void {
     const cells = this.#own();
     this.nameBytes -= cells[at + LENGTH]!;
     cells[at + COUNT] = cells[at + LENGTH] = 0;
-    cells[at + START] = nextUnused;
+    cells[at + START] = this.free;
+    this.free = id;
+    this.size--;
     if (this.#used > COMPACTED_FROM && 2 * this.nameBytes < this.#used) this.#growBytes(0);
   }
 

@@ -26,7 +26,7 @@ Deno.test("from 1,024 subjects on, a table knows the prefix that all of them sha
 });
 
 Deno.test("an index estimates its memory, and releases a large table with its last message", () => {
-  for (const count of [4095, 4096]) {
+  for (const count of [254, 4095, 4096]) {
     const index = new SubjectIndex();
     for (let i = 1; i <= count; i++) index.add(i, `${1000 + i}`, 1);
     assert.deepEqual([memoryOfSubject(4), index.table.memory], [60, 60 * count]);
@@ -34,7 +34,7 @@ Deno.test("an index estimates its memory, and releases a large table with its la
     index.ending.add(1, 5, index);
     assert.equal(index.memory - before, 20);
     index.removeAll(index.sequences());
-    assert.equal(index.table.memory, count < 4096 ? 55 * count : 0);
+    assert.equal(index.table.memory, count < 255 ? 55 * count : 0);
   }
 });
 

@@ -1,6 +1,9 @@
 /**
  * Interns the subjects that have messages in a stream. Ids start at 1 and are reused after a subject is deleted. The
  * names share a few buffers and are found through a hash table, so a subject costs only its bytes and a few numbers.
+ *
+ * An id never changes, because searches keep ids between their steps. Memory is therefore returned by the page: a new subject
+ * gets an id of the lowest page with room, and a page that has become empty is replaced by a small one.
  */
 import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import { pieceOf, type PieceReader } from "../../protocol/bytes/pieces.ts";
@@ -12,6 +15,8 @@ import { TokenHashes } from "./token_hashes.ts";
 
 /** A wildcard lookup in fewer subjects reads every name. */
 const HASHED_FROM = 1_024;
+/** An empty page with fewer rows is kept. */
+const RELEASED_FROM = 256;
 const PAGE_CELLS = PAGE_ROWS * CELLS;
 
 /** An id's cells, its share of the hash slots, and its token hashes. */
@@ -25,11 +30,13 @@ export function memoryOfSubject(length: number): number {
 }
 
 export class SubjectTable {
-  #pages = [new SubjectPage()];
+  #pages = [emptyPage(0)];
   /** The highest id ever allocated. */
   #highest = 0;
-  /** The head of the free list of ids; 0 if the list is empty. */
-  #free = 0;
+  /** The pages before this one are full. */
+  #firstWithRoom = 0;
+  /** While pages are views of a summary's buffers: the subjects that the summary had. */
+  #restoredSize = 0;
   readonly #hashOf = (id: number): number => this.#cell(id, HASH);
   #slots = new HashSlots(this.#hashOf);
   /** The number of subjects. */
@@ -47,9 +54,9 @@ export class SubjectTable {
     return this.#highest;
   }
 
-  /** The estimated bytes. The id of a deleted subject keeps its memory for the next one. */
+  /** The estimated bytes. The id of a deleted subject keeps its memory until its page is empty. */
   get memory(): number {
-    return ID_MEMORY * this.#highest + NAME_MEMORY * this.#pages.reduce((sum, { nameBytes }) => sum + nameBytes, 0);
+    return this.#pages.reduce((sum, page) => sum + ID_MEMORY * page.rows + NAME_MEMORY * page.nameBytes, -ID_MEMORY);
   }
 
   /** Returns a copy-on-write view for looking up the current names by id. */
@@ -68,8 +75,12 @@ export class SubjectTable {
       rows.set(page.cells.subarray(0, rows.length));
       return page.packNames(rows, names, used);
     }, 0);
+    let free = 0;
+    for (let id = this.#highest, at = id * CELLS; id > 0; id--, at -= CELLS) {
+      if (cells[at + LENGTH] === 0 && cells[at + COUNT] === 0) [cells[at + START], free] = [free, id];
+    }
     // The fourth number counts the bytes of deleted names.
-    yield pieceOf(Float64Array.of(this.#seed, this.#highest, this.#free, 0, this.size));
+    yield pieceOf(Float64Array.of(this.#seed, this.#highest, free, 0, this.size));
     yield pieceOf(cells);
     yield pieceOf(this.#slots.merged());
     yield names;
@@ -77,21 +88,21 @@ export class SubjectTable {
 
   /** Throws PiecesMissing. */
   static fromPieces(pieces: PieceReader): SubjectTable {
-    const [seed, highest, free, , size] = pieces.numbers() as unknown as [number, number, number, number, number];
+    const [seed, highest, , , size] = pieces.numbers() as unknown as [number, number, number, number, number];
     const [cells, , names] = [pieces.words(), pieces.words(), pieces.bytes()];
     const table = new SubjectTable(seed);
     table.#highest = highest;
-    table.#free = free;
-    table.size = size;
+    table.size = table.#restoredSize = size;
     table.#pages = Array.from(
       { length: (highest >> PAGE_SHIFT) + 1 },
-      (_, i) => SubjectPage.restored(cells.subarray(i * PAGE_CELLS, (i + 1) * PAGE_CELLS), names),
+      (_, i) => SubjectPage.restored(cells.subarray(i * PAGE_CELLS, (i + 1) * PAGE_CELLS), names, i * PAGE_ROWS),
     );
     table.#slots = new HashSlots(table.#hashOf, size);
     for (let id = 1, at = CELLS; id <= highest; id++, at += CELLS) {
       if (cells[at + LENGTH]! > 0 || cells[at + COUNT]! > 0) table.#slots.add(id, cells[at + HASH]!);
     }
     if (highest >= HASHED_FROM) table.#hashTokens();
+    for (const place of table.#pages.keys()) table.#releaseIfEmpty(place);
     return table;
   }
 
@@ -106,11 +117,12 @@ export class SubjectTable {
     const hash = this.#hash(bytes, start, end);
     const known = this.#search(bytes, start, end, hash);
     if (known !== 0) return known;
-    const isReused = this.#free !== 0;
-    const id = this.#free || ++this.#highest;
-    if (isReused) this.#free = this.#cell(id, START);
-    else if (rowOf(id) === 0) this.#pages.push(new SubjectPage(new Uint32Array(PAGE_CELLS)));
-    this.#pageOf(id).put(rowOf(id), hash, name, isReused);
+    const page = this.#pageWithRoom();
+    const isReused = page.free !== 0;
+    const id = page.free || this.#firstWithRoom * PAGE_ROWS + page.rows++;
+    if (isReused) page.free = this.#cell(id, START);
+    this.#highest = Math.max(this.#highest, id);
+    page.put(rowOf(id), hash, name, isReused);
     this.#slots.add(id, hash);
     this.size++;
     if (this.#tokens !== undefined) this.#tokens.add(id);
@@ -120,9 +132,27 @@ export class SubjectTable {
 
   delete(id: number): void {
     this.#slots.delete(id, this.#hashOf(id));
-    this.#pageOf(id).clear(rowOf(id), this.#free);
-    this.#free = id;
+    this.#pageOf(id).clear(rowOf(id), id);
     this.size--;
+    this.#firstWithRoom = Math.min(this.#firstWithRoom, id >> PAGE_SHIFT);
+    this.#releaseIfEmpty(id >> PAGE_SHIFT);
+  }
+
+  #pageWithRoom(): SubjectPage {
+    for (;; this.#firstWithRoom++) {
+      const page = this.#pages[this.#firstWithRoom] ??= new SubjectPage(new Uint32Array(PAGE_CELLS));
+      if (page.free !== 0 || page.rows < PAGE_ROWS) return page;
+    }
+  }
+
+  #releaseIfEmpty(place: number): void {
+    const page = this.#pages[place];
+    if (page === undefined || page.size > 0 || page.rows < RELEASED_FROM) return;
+    this.#pages[place] = emptyPage(place);
+    this.#tokens?.release(place * PAGE_ROWS, (place + 1) * PAGE_ROWS);
+    if (2 * this.size >= this.#restoredSize) return;
+    this.#restoredSize = 0;
+    for (const each of this.#pages) each.detach();
   }
 
   /** Returns the ids of the subjects that have messages. */
@@ -225,7 +255,7 @@ export class SubjectTable {
   }
 
   #cell(id: number, field: number): number {
-    return this.#pageOf(id).cells[rowOf(id) + field]!;
+    return this.#pageOf(id).cells[rowOf(id) + field] ?? 0;
   }
 
   /** FNV-1a. */
@@ -243,6 +273,13 @@ export class SubjectTable {
       if (id === 0 || this.#pageOf(id).holds(rowOf(id), hash, bytes, start, end)) return id;
     }
   }
+}
+
+/** No subject has the id 0, so the first page begins with its second row. */
+function emptyPage(place: number): SubjectPage {
+  const page = new SubjectPage();
+  if (place === 0) page.rows = 1;
+  return page;
 }
 
 /** Returns the index of the id's first cell in its page. */

@@ -4,6 +4,7 @@ import { rounds } from "../../../tests/support/series.ts";
 import type { ByteRun } from "../../protocol/bytes/bytes.ts";
 import { PieceReader } from "../../protocol/bytes/pieces.ts";
 import { decodeText } from "../../protocol/bytes/text.ts";
+import { SubjectPatterns } from "./subject_patterns.ts";
 import { SubjectTable } from "./subject_table.ts";
 
 function runOf(name: string): ByteRun {
@@ -92,4 +93,29 @@ Deno.test("a table of many pages and shards keeps its subjects through deletions
   deleteEvery(restored, 3);
   add(restored, "third", 30_000);
   check(restored);
+});
+
+Deno.test("a table returns the memory of deleted subjects, and keeps the ids of the others", () => {
+  const restart = (table: SubjectTable) =>
+    SubjectTable.fromPieces(new PieceReader(Array.from(table.pieces(), (piece) => piece.slice())));
+  const add = (table: SubjectTable, name: string) => {
+    const id = table.take(runOf(name));
+    table.append(id, 1);
+    return id;
+  };
+  for (const restartsAt of ["no point", "full", "emptied"]) {
+    let table = new SubjectTable(7);
+    const ids = Array.from({ length: 40_000 }, (_, i) => add(table, `old.${i}`));
+    const full = table.memory, kept = ids.splice(30_000, 1)[0];
+    if (restartsAt === "full") table = restart(table);
+    for (const id of ids) table.delete(id);
+    if (restartsAt === "emptied") table = restart(table);
+    assert.ok(table.memory < full / 10, `${table.memory} of ${full} bytes`);
+    assert.deepEqual([...table.ids()], [kept]);
+    const added = Array.from({ length: 40_000 }, (_, i) => add(table, `new.${i}`));
+    assert.equal(new Set([...added, kept]).size, 40_001);
+    assert.ok(added.every((id, i) => table.find(runOf(`new.${i}`)) === id) && table.memory < 1.01 * full);
+    assert.equal(table.nextMatch(new SubjectPatterns(["old.*"]), 0), kept);
+    assert.equal(table.nextMatch(new SubjectPatterns(["*.20000"]), 0), added[20_000]);
+  }
 });

@@ -14,6 +14,8 @@ const BLOOM_BITS = 8_192;
 const BITS_PER_TOKEN = 3;
 const DOT = 0x2e;
 const encoder = new TextEncoder();
+/** Stands for each block without subjects. It is never written. */
+const NO_BLOCK = new Int32Array(BLOOM + BLOOM_BITS / 32);
 
 /** A pattern's literal tokens. */
 export class TokenQuery {
@@ -60,13 +62,20 @@ export class TokenHashes {
   add(id: number): void {
     const place = id >> BLOCK_SHIFT;
     while (this.#blocks.length <= place) {
-      this.#blocks.push(new Int32Array(BLOOM + BLOOM_BITS / 32));
+      this.#blocks.push(NO_BLOCK);
       this.#added.push(0);
     }
+    if (this.#blocks[place] === NO_BLOCK) this.#blocks[place] = new Int32Array(NO_BLOCK.length);
     if (this.#added[place]! < 2 * BLOCK) return this.#write(id);
     this.#blocks[place]!.fill(0);
     this.#added[place] = 0;
     for (let each = place * BLOCK; each < (place + 1) * BLOCK; each++) this.#write(each);
+  }
+
+  /** Frees the blocks of the ids from `from` to before `end`, none of which is in use. Both are multiples of a block. */
+  release(from: number, end: number): void {
+    this.#blocks.fill(NO_BLOCK, from >> BLOCK_SHIFT, end >> BLOCK_SHIFT);
+    this.#added.fill(0, from >> BLOCK_SHIFT, end >> BLOCK_SHIFT);
   }
 
   /** Whether all subjects are known to start with `prefix`, and to be longer. */
