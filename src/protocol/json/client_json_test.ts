@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { JSON_DEPTH_MAX, JsonLimitExceeded, parseClientJson } from "./client_json.ts";
+import { JSON_DEPTH_MAX, JSON_PARTS_MAX, JsonLimitExceeded, parseClientJson } from "./client_json.ts";
 
 const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
 
@@ -18,4 +18,13 @@ Deno.test("brackets in strings, and siblings, do not count as depth", () => {
 Deno.test("JSON above the length limit is refused with both numbers", () => {
   assert.equal(parseClientJson('"abc"', 5), "abc");
   assert.throws(() => parseClientJson('"abcd"', 5), /6 characters, and the maximum is 5/);
+});
+
+Deno.test("a request's arrays, objects and members are limited, and those of stored data are not", () => {
+  for (const part of ["{}", "[]", '{"a":0}']) {
+    const text = `[${Array(JSON_PARTS_MAX).fill(part)}]`;
+    assert.throws(() => parseClientJson(text), /65536 arrays, objects and members/);
+    assert.ok(parseClientJson(text, text.length));
+  }
+  assert.ok(parseClientJson(JSON.stringify(["{:[".repeat(JSON_PARTS_MAX)])));
 });
