@@ -115,6 +115,12 @@ export interface MessageLog {
   /** As {@link sequenceAt}, among the sequences from `from` on. Without it, messages expire late after a clock step. */
   searchFrom?(from: Sequence, timestamp: Nanos): Awaitable<Sequence>;
 
+  /**
+   * Returns a message's timestamp without reading its payload, or 0 if the log does not have the message. Throws StoreFailed.
+   * Absent if the store has no index of timestamps.
+   */
+  readonly timestampAt?: ((sequence: Sequence) => Nanos) | undefined;
+
   /** Replaces the limits, effective from the next append. */
   setLimits(limits: ChannelLimits): void;
 

@@ -49,6 +49,9 @@ export abstract class WrappedLog {
   searchFrom(from: Sequence, timestamp: Nanos): Awaitable<Sequence> {
     return searchFrom(this.inner, from, timestamp);
   }
+  get timestampAt(): MessageLog["timestampAt"] {
+    return this.inner.timestampAt?.bind(this.inner);
+  }
   evictBefore(sequence: Sequence, durably?: boolean): void {
     this.inner.evictBefore(sequence, durably);
   }

@@ -145,6 +145,17 @@ function times(scenario: Scenario): void {
     }
   });
 
+  scenario("an index of timestamps knows the stored messages, and no evicted one", async (_place, store) => {
+    const { messages } = await store.createChannel("foo");
+    if (messages.timestampAt === undefined) return;
+    for (let i = 1; i <= 4; i++) put(messages, "foo", i, "x", START + BigInt(i));
+    messages.evictBefore(3);
+    for (const flushed of [false, true]) {
+      if (flushed) await messages.flush();
+      assert.deepEqual([2, 3, 4, 5].map((each) => messages.timestampAt?.(each)), [0n, START + 3n, START + 4n, 0n]);
+    }
+  });
+
   scenario(
     "a lookup by time finds the first of the messages of one instant",
     async (_place, store) => {

@@ -1,4 +1,9 @@
-/** Reads the timestamps of unacknowledged messages, from which a new leader computes their ack deadlines. */
+/**
+ * Reads the timestamps of unacknowledged messages, from which a new leader computes their ack deadlines.
+ *
+ * Invariant: the memory in use does not depend on the payloads. A store with an index of timestamps reads none. Any other has
+ * one bounded read in flight.
+ */
 import type { Clock } from "../../ports/clock.ts";
 import { type MessageLog, StoreFailed } from "../../ports/store.ts";
 import { MsgProto } from "../../protocol/messages/client_messages.ts";
@@ -10,7 +15,7 @@ import type { Recorder } from "./recorder.ts";
 import { runInSlices } from "../../ports/time_slices.ts";
 
 /** Bytes of one read. */
-const READ_BYTES = 4 * 1024 * 1024;
+const READ_BYTES = 512 * 1024;
 /** One step reads the timestamps of about this many messages. */
 const STEP_SIZE = 1_024;
 
@@ -27,19 +32,18 @@ export function pendingTimes(state: State, channels: Recorder["channels"], clock
     const { first = 0, last = 0 } = channels.get(channel)?.messages ?? {};
     return sequence >= first && sequence <= last ? now : 0n;
   };
-  const finish = (waiting: readonly Promise<unknown>[]) =>
-    waiting.length === 0 ? timeOf : Promise.all(waiting).then(() => timeOf);
+  const finish = (reading: Awaitable<void>) => isLater(reading) ? reading.then(() => timeOf) : timeOf;
   const begun = runInSlices(beginReads(state, channels, known), clock);
-  return isLater(begun) ? begun.then(finish) : finish(begun);
+  return isLater(begun) ? begun.then(({ reading }) => finish(reading)) : finish(begun.reading);
 }
 
-/** Fills `known`, by channel. Returns the reads that are still in flight. */
+/** Fills `known`, by channel. `reading` resolves when an asynchronous store has finished. */
 function* beginReads(
   state: State,
   channels: Recorder["channels"],
   known: Map<string, Map<Sequence, Nanos>>,
-): Steps<Promise<unknown>[]> {
-  const waiting: Promise<unknown>[] = [];
+): Steps<{ reading: Awaitable<void> }> {
+  let reading: Awaitable<void> = undefined;
   const budget = new StepBudget();
   for (const { name, subscriptions } of state.channels.values()) {
     const pending = new Set<Sequence>();
@@ -62,21 +66,27 @@ function* beginReads(
       for (let from = runs[i]!; from <= runs[i + 1]!; from += STEP_SIZE) {
         const to = Math.min(runs[i + 1]!, from + STEP_SIZE - 1);
         if (budget.spend(to + 1 - from)) yield;
-        try {
-          const read = readTimes(messages, from, to, times);
-          if (isLater(read)) waiting.push(read.catch(ignoreStoreFailure));
-        } catch (error) {
-          ignoreStoreFailure(error);
-        }
+        const read = () => tryToReadTimes(messages, from, to, times);
+        reading = isLater(reading) ? reading.then(read) : read();
       }
     }
   }
-  return waiting;
+  return { reading };
+}
+
+function tryToReadTimes(...run: Parameters<typeof readTimes>): Awaitable<void> {
+  try {
+    const read = readTimes(...run);
+    if (isLater(read)) return read.catch(ignoreStoreFailure);
+  } catch (error) {
+    ignoreStoreFailure(error);
+  }
 }
 
 /** Records the timestamp of each message from `from` to `to`, and 0 for removed ones. */
 function readTimes(messages: MessageLog, from: Sequence, to: Sequence, times: Map<Sequence, Nanos>): Awaitable<void> {
   let next = from;
+  for (; messages.timestampAt !== undefined && next <= to; next++) times.set(next, messages.timestampAt(next));
   const goneUntil = (sequence: Sequence) => {
     for (; next < sequence; next++) times.set(next, 0n);
   };

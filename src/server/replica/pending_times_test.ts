@@ -69,3 +69,16 @@ Deno.test("many timestamps are read in slices", async () => {
   const timeOf = await reading;
   assert.deepEqual(sequences.map((each) => timeOf("foo", each)), sequences.map((each) => START + BigInt(each)));
 });
+
+Deno.test("a store without an index of timestamps has one read in flight", async () => {
+  const { messages, state } = await scene([3, 6, 9]);
+  let [inFlight, most] = [0, 0];
+  const read = async (from: number, to: number, bytes: number, visit: never) => {
+    most = Math.max(most, ++inFlight);
+    const next = await messages.read(from, to, bytes, visit);
+    inFlight--;
+    return next;
+  };
+  const timeOf = await pendingTimes(state, new Map([["foo", { messages: { read } }]]) as never, new VirtualClock(NOW));
+  assert.deepEqual([most, timeOf("foo", 9)], [1, START + 9n]);
+});

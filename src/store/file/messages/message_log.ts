@@ -340,6 +340,18 @@ export class FileMessageLog implements MessageLog {
     return this.#entries.searchFrom(this.#held, this.#held.slices, from, timestamp);
   }
 
+  timestampAt(sequence: Sequence): Nanos {
+    if (sequence < this.first || sequence > this.last) return 0n;
+    this.context.used.add(this.directory);
+    const [slice, entries] = [this.#held.sliceOf(sequence), this.#entries];
+    if (slice === undefined) return 0n;
+    try {
+      return entries.find(slice, sequence) && entries.sequence === sequence ? entries.time : 0n;
+    } catch (error) {
+      throw diskFailure(error);
+    }
+  }
+
   forgetAfter(sequence: Sequence): Awaitable<void> {
     if (sequence >= this.last) return;
     const flushed = this.flushNow();
