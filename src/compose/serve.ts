@@ -21,12 +21,9 @@ export type { Host, RunningServer };
 
 /** Starts a server. Rejects with StartFailed, StoreFailed or NetworkFailed after undoing what was started. */
 export async function serve(options: Options, given: Host): Promise<RunningServer> {
-  const memory = new MemoryBudget(
-    given.system.usage?.().memoryLimit,
-    options.streaming.cluster.clustered,
-    given.system,
-  );
-  const host: Host = Object.create(given, { system: { value: { ...given.system, memory }, enumerable: true } });
+  const system = withinLimit(given.system, options.streaming.memoryLimit);
+  const memory = new MemoryBudget(system.usage?.().memoryLimit, options.streaming.cluster.clustered, system);
+  const host: Host = Object.create(given, { system: { value: { ...system, memory }, enumerable: true } });
   const plugins = await pluginsOf(options, host);
   const serving = new Serving(options, host, plugins);
   try {
@@ -36,6 +33,16 @@ export async function serve(options: Options, given: Host): Promise<RunningServe
     await serving.stop().catch(() => {});
     throw error;
   }
+}
+
+/** Applies `memory_limit` to a server inside a program, whose process may have more. */
+function withinLimit(system: Host["system"], stated: number): Host["system"] {
+  if (stated === 0) return system;
+  const usage = () => {
+    const own = system.usage?.() ?? { memory: 0, cores: 1, cpu: 0 };
+    return { ...own, memoryLimit: Math.min(stated, own.memoryLimit || Infinity) };
+  };
+  return { ...system, usage };
 }
 
 class Serving implements RunningServer {

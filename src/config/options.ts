@@ -67,6 +67,8 @@ export interface StreamingOptions {
   administration: boolean;
   /** Users of NATS may sign in on the status page. */
   pageLogin: boolean;
+  /** In bytes. With 0, only the control groups and the machine limit the memory. */
+  memoryLimit: number;
   /** The most publishes in one batch. */
   ioBatchSize: number;
   /** Microseconds to wait for more publishes. */

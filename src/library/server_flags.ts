@@ -29,6 +29,8 @@ export interface ServerFlags {
   readonly administration?: boolean | undefined;
   /** Let NATS users sign in on the status page and do there what their permissions allow. */
   readonly page_login?: boolean | undefined;
+  /** Memory to stay within, e.g. 256MB; 0 uses the limit of the control group or the machine. */
+  readonly memory_limit?: Size | undefined;
   /** Comma-separated URLs of external NATS servers to use instead of the embedded one. */
   readonly nats_server?: string | undefined;
   /** The same as `nats_server`. */

@@ -40,6 +40,7 @@ import {
   returnIdleMemory,
   runtimeVersion,
   type ServerLog,
+  stateMemoryLimit,
   systemRandom,
   timeOfDay,
   warningOfRuntime,
@@ -65,6 +66,7 @@ export async function runProcess({ options, warnings, reread }: ProcessRequest):
   for (const warning of warnings) log.streaming.warn(warning);
   const refusal = checkStart(options, STORES) ?? checkFiles(options, readText, pemChecks);
   if (refusal !== undefined) return await refuse(refusal, options, log);
+  stateMemoryLimit(options.streaming.memoryLimit);
   warnOfFewFiles(raiseFileLimit(), log.streaming);
   warnOfRuntime(log.streaming);
   for (const line of missingProtections(options, platformProtections())) log.streaming.warn(line);

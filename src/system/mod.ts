@@ -16,7 +16,7 @@ export { machineAddresses, systemNetwork } from "./network/network.ts";
 export { type LogSettings, type LogSink, ServerLog, terminalSink, timeOfDay } from "./log/log.ts";
 export { fileSink } from "./log/log_file.ts";
 export { interrupted, onSignals } from "./signals.ts";
-export { memoryLimit } from "./memory/memory_limit.ts";
+export { memoryLimit, stateMemoryLimit } from "./memory/memory_limit.ts";
 export { keepWithin, reclaimMemory } from "./memory/memory_pressure.ts";
 export * from "./process.ts";
 export { sourceCommit } from "./source_commit.ts";

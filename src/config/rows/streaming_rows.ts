@@ -107,6 +107,20 @@ const identityRows: readonly OptionRow[] = [
     help: "Let NATS users sign in on the status page and do there what their permissions allow",
     more: "See [Monitoring](monitoring.md).",
   },
+  {
+    ...MAIN,
+    field: "streaming.memoryLimit",
+    default: 0,
+    kind: "size",
+    flags: ["memory_limit"],
+    keys: ["memory_limit"],
+    help: "Memory to stay within, e.g. 256MB; 0 uses the limit of the control group or the machine",
+    more: "It can only lower that limit. See [Sizing](production.md#sizing).",
+    check: (bytes: number) =>
+      bytes === 0 || bytes >= 64e6
+        ? undefined
+        : `memory_limit is ${bytes} bytes, and a server needs at least 64MB: add a unit, or use 0`,
+  },
 ];
 
 const connectionRows: readonly OptionRow[] = [

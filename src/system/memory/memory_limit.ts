@@ -1,4 +1,4 @@
-/** The process's memory limit: the smaller of its control groups' limits and the machine's memory. */
+/** The process's memory limit: the lowest of its control groups' limits, the machine's memory and the stated limit. */
 
 let limit: number | undefined;
 let ofHeap: number | undefined;
@@ -6,6 +6,11 @@ let ofHeap: number | undefined;
 /** Returns bytes, or 0 if the limit is unknown. */
 export function memoryLimit(): number {
   return limit ??= leastOf([...groupLimits(), machineMemory()]);
+}
+
+/** Lowers the limit to `bytes`, unless that is 0. It is for a host without control groups. */
+export function stateMemoryLimit(bytes: number): void {
+  limit = leastOf([memoryLimit(), bytes]);
 }
 
 /** Returns the bytes of JavaScript objects at which the runtime ends the process. */
@@ -22,7 +27,8 @@ export function limitFiles(groups: string): string[] {
   return groups.split("\n").flatMap((line) => {
     const [, number, controllers, group] = /^(\d+):([^:]*):(.*)$/.exec(line) ?? [];
     if (group === undefined) return [];
-    if (number === "0") return upwards("/sys/fs/cgroup", group, "memory.max");
+    // Above `memory.high` the kernel throttles the process until it is of no use.
+    if (number === "0") return ["memory.max", "memory.high"].flatMap((file) => upwards("/sys/fs/cgroup", group, file));
     if (!controllers!.split(",").includes("memory")) return [];
     return upwards("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes");
   });

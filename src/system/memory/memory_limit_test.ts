@@ -6,12 +6,16 @@ Deno.test("control group limits are looked up in the group and its ancestors, fo
     "/sys/fs/cgroup/system.slice/nats.service/memory.max",
     "/sys/fs/cgroup/system.slice/memory.max",
     "/sys/fs/cgroup/memory.max",
+    "/sys/fs/cgroup/system.slice/nats.service/memory.high",
+    "/sys/fs/cgroup/system.slice/memory.high",
+    "/sys/fs/cgroup/memory.high",
   ]);
   assert.deepEqual(limitFiles("5:cpu,cpuacct:/docker/1f\n4:memory:/docker/1f\n1:name=systemd:/docker/1f\n0::/\n"), [
     "/sys/fs/cgroup/memory/docker/1f/memory.limit_in_bytes",
     "/sys/fs/cgroup/memory/docker/memory.limit_in_bytes",
     "/sys/fs/cgroup/memory/memory.limit_in_bytes",
     "/sys/fs/cgroup/memory.max",
+    "/sys/fs/cgroup/memory.high",
   ]);
   assert.deepEqual(limitFiles(""), []);
 });
