@@ -157,6 +157,11 @@ const sections: readonly Section[] = [
     rows: inGroup("nats.mqtt.authorization"),
   },
   {
+    title: "NATS server: mqtt bridges",
+    text: "The keys of each named block. See [Bridges](bridges.md).",
+    rows: inGroup("nats.mqtt.bridges"),
+  },
+  {
     title: "NATS server: leafnodes",
     text: "Hubs and leaf nodes; see [leaf nodes](edge.md#leaf-nodes).",
     rows: inGroup("nats.leafnodes"),

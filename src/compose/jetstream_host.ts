@@ -142,6 +142,7 @@ async function loadBroker(
   { mqtt: host, jetStreamAccounts: accounts }: Nats,
 ): Promise<Pick<ServerDependencies, "mqtt">> {
   if (host === undefined || accounts === undefined) return {};
-  const { Broker } = await import("../server/mqtt/mod.ts");
+  const { Broker, loadBridges } = await import("../server/mqtt/mod.ts");
+  if (host.bridges.length > 0) await loadBridges();
   return { mqtt: (deps) => new Broker({ ...deps, host, accounts, release: RELEASE }) };
 }

@@ -29,6 +29,9 @@ function natsSettings(nats: NatsOptions): Record<string, unknown> {
       : { ...loginOf(leafNodes), ...pick(leafNodes, "users", "nkey", "account") },
     "MQTT logins": mqtt &&
       { ...loginOf(mqtt), ...pick(mqtt, "passwords", "accessFile", "allowsAnonymous", "usesCommonName", "account") },
+    "MQTT bridges": nats.mqtt?.bridges?.length
+      ? nats.mqtt.bridges.map(({ tls: _, proxy: __, ...rest }) => rest)
+      : undefined,
     "accounts and mappings": { accounts, systemAccount, mappings, ...pick(operators, "keys", "pinnedAccounts") },
     "declared streams": nats.declaredStreams ?? [],
     "max_payload": nats.maxPayload,

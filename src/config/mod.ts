@@ -8,6 +8,7 @@
 export { interpretCommandLine, needsFileReader, RELOAD_WITHOUT_FILE } from "./command_line.ts";
 export { parseListenAddress } from "./addresses.ts";
 export type { CommandLineIo, CommandLineResult, RunRequest } from "./command_line.ts";
+export { accountOfBridge, hasBroker } from "./bridge_checks.ts";
 export { checkFiles } from "./file_checks.ts";
 export { hasMqttUsers, mqttAccountsOf } from "./login_checks.ts";
 export { isNatsOnly } from "./nats_only.ts";

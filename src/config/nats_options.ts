@@ -1,5 +1,6 @@
 /** The NATS server's part of the options as one plain object. */
 import type { MqttLoginOptions } from "./mqtt_login_options.ts";
+import type { BridgeSettings } from "../protocol/bridge_settings.ts";
 import type { AccountTrace } from "../protocol/accounts/account_trace.ts";
 import type { AccountExport, AccountImport } from "../protocol/accounts/imports_exports.ts";
 import type { DeclaredStream } from "../protocol/declared_streams.ts";
@@ -225,8 +226,16 @@ export interface PortLogins {
   authTimeout: number;
 }
 
+export interface NatsBridge extends BridgeSettings {
+  readonly tls?: NatsTlsOptions | undefined;
+  readonly alpn?: readonly string[];
+  readonly proxy?: NonNullable<NatsLeafRemote["proxy"]>;
+}
+
 /** The MQTT listener and broker. `mqtt_rows.ts` describes the settings. */
 export interface NatsMqttOptions extends PortLogins, MqttLoginOptions {
+  /** Even an empty list starts the broker. */
+  bridges?: NatsBridge[];
   host: string;
   /** 0: none. -1: a free port. */
   port: number;

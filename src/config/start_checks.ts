@@ -3,6 +3,7 @@ import { parseNatsUrl, splitHostPort } from "./addresses.ts";
 import { hasWildcard, isChannelPattern, matches } from "../protocol/subjects/subjects.ts";
 import { ENCRYPTION_KEY_VARIABLE } from "./effective_options.ts";
 import { type ConfigError, type ConfigIo, millisText, variableOf } from "./language/mod.ts";
+import { hasBroker, refusalOfBridges } from "./bridge_checks.ts";
 import { refusalOfMqttLogin, refusalOfSecret } from "./login_checks.ts";
 import { isHash } from "../protocol/accounts/password_hashes.ts";
 import { isNatsOnly } from "./nats_only.ts";
@@ -196,7 +197,7 @@ function checkTimeouts(cluster: Cluster): string | undefined {
 
 /** The embedded server's own checks. */
 function checkNats(streaming: StreamingOptions, nats: NatsOptions): StartRefusal | undefined {
-  if ((nats.mqtt?.port ?? 0) !== 0 && !nats.jetstream) {
+  if (hasBroker(nats) && !nats.jetstream) {
     return {
       line:
         "STREAM: Failed to start: mqtt requires JetStream, which stores its sessions: add -js, or a jetstream block",
@@ -214,7 +215,7 @@ function checkNats(streaming: StreamingOptions, nats: NatsOptions): StartRefusal
   if (nats.httpsPort !== 0 && (nats.tls === undefined || nats.tls.certFile === "")) {
     return { line: "Can't start monitoring: TLS cert and key required for HTTPS" };
   }
-  if (streaming.natsServer !== "" && (nats.mqtt?.port ?? 0) !== 0) {
+  if (streaming.natsServer !== "" && hasBroker(nats)) {
     return { line: "STREAM: Failed to start: mqtt requires the embedded NATS server: remove nats_server_url, or mqtt" };
   }
   if (streaming.natsServer === "" && nats.routes !== null && nats.routes.length > 0 && nats.cluster.port === 0) {
@@ -331,7 +332,7 @@ function refusalOfPortLogin(
 }
 
 function refusalOfMqtt(nats: NatsOptions): string | undefined {
-  if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
+  if (nats.mqtt === undefined || !hasBroker(nats)) return undefined;
   const { domain } = nats.mqtt;
   if (domain !== "" && domain !== nats.jetstreamDomain) {
     return `mqtt js_domain ${
@@ -341,7 +342,7 @@ function refusalOfMqtt(nats: NatsOptions): string | undefined {
   if (nats.systemAccount === MQTT_ACCOUNT || nats.accounts.some(({ name }) => name === MQTT_ACCOUNT)) {
     return `mqtt reserves the account name "${MQTT_ACCOUNT}": rename the account`;
   }
-  return refusalOfPortLogin("mqtt", nats, nats.mqtt) ?? refusalOfMqttLogin(nats, nats.mqtt);
+  return refusalOfPortLogin("mqtt", nats, nats.mqtt) ?? refusalOfMqttLogin(nats, nats.mqtt) ?? refusalOfBridges(nats);
 }
 
 function checkModes(

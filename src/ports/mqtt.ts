@@ -3,6 +3,7 @@ import type { ByteText } from "../protocol/bytes/byte_text.ts";
 import type { MqttMessage, NatsParts, NodeEvent, NodeRequest } from "../protocol/mqtt/mod.ts";
 import type { Millis } from "../protocol/units.ts";
 import type { Cancel } from "./clock.ts";
+import type { BridgeHost, BridgeStatus } from "./mqtt_bridges.ts";
 import type { RightsSource } from "./mqtt_rights.ts";
 
 /** The limits of each account. The leader's apply. */
@@ -92,7 +93,7 @@ export interface NatsPublish {
 /** `done` is not called if the outcome is unknown. */
 export type NatsPublishHandler = (publish: NatsPublish, done: (result: NatsPublishResult) => void) => void;
 
-export interface MqttHost extends RightsSource {
+export interface MqttHost extends RightsSource, BridgeHost {
   /** A reload can change them. */
   readonly limits: BrokerLimits;
   /** The bytes that the sessions, subscriptions and wills of one account may take. */
@@ -154,4 +155,5 @@ export interface MqttStatus extends Readonly<Counters>, Pick<MqttHost, "connecti
   readonly limits: BrokerLimits;
   /** Empty on a follower. */
   readonly accounts: readonly AccountStatus[];
+  readonly bridges: readonly BridgeStatus[];
 }

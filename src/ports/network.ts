@@ -65,6 +65,8 @@ export interface TlsOptions {
   readonly verify?: boolean;
   /** Client: the name to expect in the server's certificate. */
   readonly serverName?: string;
+  /** Client: the application protocols to offer. */
+  readonly alpn?: readonly string[];
   /** Client: another name that is accepted in the server's certificate. */
   readonly otherName?: string;
   /**
@@ -181,6 +183,8 @@ export interface WebSocketClientOptions {
   /** The value of the Host field. */
   readonly host: string;
   readonly path: string;
+  /** The subprotocol to ask for. */
+  readonly protocol?: string;
   /** Offers compression to the server. */
   readonly compression: boolean;
   /** The size limit of a message after decompression, in bytes. */

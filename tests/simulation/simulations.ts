@@ -1,4 +1,5 @@
 /** All simulations that `deno task sim` can run. */
+import { bridgeSimulation } from "./bridges/bridge_simulation.ts";
 import { edgeSimulation } from "./edge/edge_simulation.ts";
 import { hostSimulation } from "./hosts/host_simulation.ts";
 import { jetStreamSimulation } from "./servers/jetstream_simulation.ts";
@@ -19,6 +20,7 @@ export const SIMULATIONS: readonly Simulation[] = [
   streamSimulation,
   storageSimulation,
   mqttSimulation,
+  bridgeSimulation,
   edgeSimulation,
   readSimulation,
   originSimulation,

@@ -164,6 +164,34 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value | humanize }} MQTT publishes were refused in 15 minutes: the log says why"
+      - alert: StreamingBridgeDown
+        expr: nss_bridge_connected == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} of {{ $labels.instance }} is not connected: doctor says why"
+      - alert: StreamingBridgeBlocked
+        expr: nss_bridge_blocked == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} of {{ $labels.instance }} cannot pass a message on: doctor names it"
+      - alert: StreamingBridgeBehind
+        expr: nss_bridge_oldest_seconds > 3600 and nss_bridge_connected == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Bridge {{ $labels.bridge }} of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+      - alert: StreamingBridgeQueueFull
+        expr: nss_bridge_queued_bytes / nss_bridge_max_bytes > 0.9
+        labels: { severity: critical }
+        annotations:
+          summary: "The queue of bridge {{ $labels.bridge }} of {{ $labels.instance }} is almost full: connect it, or raise max_bytes"
+      - alert: StreamingBridgeDropsMessages
+        expr: nss_problem{code="bridge_dropping"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.about }} of {{ $labels.instance }} has dropped messages: doctor says why"
       - alert: StreamingDiskAlmostFull
         expr: max by (job) (nss_problem{code="disk_low"}) > 0
         labels: { severity: critical }
@@ -176,7 +204,7 @@ groups:
           summary: "The memory budget is almost used up, or a stream is offline: doctor names what takes the memory"
       # Every other error and warning of `doctor` that lasts.
       - alert: StreamingProblem
-        expr: max by (job, code, about) (nss_problem{code!~"disk_low|memory_low|max_ack_pending|leaf_.*|source_(failing|silent|lagging|missed)|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
+        expr: max by (job, code, about) (nss_problem{code!~"disk_low|memory_low|max_ack_pending|leaf_.*|bridge_(disconnected|blocked|dropping)|source_(failing|silent|lagging|missed)|queue_full|alarm|no_leader|not_serving|data_lost"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -23,6 +23,7 @@ const TRANSIENT: readonly FindingCode[] = [
   "route_down",
   "declaration_pending",
   "leaf_disconnected",
+  "bridge_disconnected",
   "source_silent",
   "source_failing",
 ];

@@ -2,6 +2,7 @@
 import { type ConfigIo, ConfigMap, type Entry, natsKind, openErrorText } from "../language/mod.ts";
 import type { NatsMqttOptions, NatsOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
+import { readBridges } from "./bridges.ts";
 import { parseAccessFile, parsePasswordFile } from "./mosquitto_files.ts";
 import { readAddressKey, readListen } from "./listen.ts";
 import type { NatsProblems } from "./problems.ts";
@@ -45,6 +46,7 @@ function readPart(part: Entry, to: NatsMqttOptions, problems: NatsProblems, io: 
   if (readAddressKey(key, part, to, problems) || readNumber(key, part, to, problems)) return;
   if (key === "password_file" || key === "acl_file") return readMosquittoFile(key, part, to, problems, io);
   if (key === "tls") to.tls = readTls(part, false, problems, io) ?? to.tls;
+  else if (key === "bridges") to.bridges = readBridges(part, problems, io);
   else if (key === "authorization") readPortLogins(part, to, problems);
   else if (key === "no_auth_user") to.noAuthUser = problems.string(part) ?? to.noAuthUser;
   else if (key === "allow_anonymous") to.allowsAnonymous = problems.boolean(part) ?? false;

@@ -64,6 +64,13 @@ export const mqttRows: readonly OptionRow[] = [
     help: "Account of the clients that are not in `users`",
     defaultText: "the one with JetStream",
   },
+  {
+    ...MQTT,
+    keys: ["bridges"],
+    type: "map",
+    help: "Bridges to other brokers, by name; see below",
+    defaultText: "none",
+  },
   { ...MQTT, keys: ["authorization", "authentication"], type: "map", help: "See below", defaultText: "as for others" },
   {
     ...MQTT,

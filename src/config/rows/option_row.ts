@@ -47,6 +47,7 @@ export type KeyGroup =
   | "nats.leafnodes.remotes"
   | "nats.mqtt"
   | "nats.mqtt.authorization"
+  | "nats.mqtt.bridges"
   | "nats.websocket"
   | "nats.websocket.authorization";
 

@@ -9,6 +9,7 @@ import { fileStoreRows, sqlStoreRows } from "./store_rows.ts";
 import { streamingRows } from "./streaming_rows.ts";
 import { leafNodeRows } from "./leaf_node_rows.ts";
 import { webSocketRows } from "./web_socket_rows.ts";
+import { bridgeRows } from "./bridge_rows.ts";
 import { mqttRows } from "./mqtt_rows.ts";
 
 export const OPTION_ROWS: readonly OptionRow[] = [
@@ -22,6 +23,7 @@ export const OPTION_ROWS: readonly OptionRow[] = [
   ...natsBlockRows,
   ...webSocketRows,
   ...mqttRows,
+  ...bridgeRows,
   ...leafNodeRows,
   ...processRows,
 ];

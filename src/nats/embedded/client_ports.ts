@@ -39,7 +39,7 @@ export class ClientPorts implements ClientLogin {
   openWebSocketPort(deps: Omit<WebSocketPortDependencies, "authorizationOf" | "mqtt">): void {
     this.#webSocketPort = new WebSocketPort(this.#server, {
       ...deps,
-      mqtt: () => this.mqtt,
+      mqtt: () => this.mqtt?.options.hasNoPort === true ? undefined : this.mqtt,
       authorizationOf: (options) => this.authority.authenticatorOf(options, "WEBSOCKET"),
     });
   }

@@ -1,10 +1,20 @@
 /** The options of the MQTT port. */
 import type { BrokerLimits } from "../../ports/mqtt.ts";
+import type { BridgeSettings } from "../../protocol/bridge_settings.ts";
 import type { AccessFile } from "../../protocol/subjects/topic_rules.ts";
 import type { Millis } from "../../protocol/units.ts";
-import type { AuthorizationOptions, ClientTlsOptions } from "./embedded_nats_options.ts";
+import type { AuthorizationOptions, ClientTlsOptions, RouteTlsOptions } from "./embedded_nats_options.ts";
+import type { LeafProxyOptions } from "./leaf_options.ts";
+
+export interface BridgeOptions extends BridgeSettings {
+  readonly tls?: RouteTlsOptions;
+  readonly proxy?: LeafProxyOptions;
+}
 
 export interface MqttOptions extends BrokerLimits {
+  /** The broker serves only its bridges, and accepts no clients. */
+  readonly hasNoPort?: boolean;
+  readonly bridges?: readonly BridgeOptions[];
   readonly host: string;
   /** 0 takes any free port. */
   readonly port: number;

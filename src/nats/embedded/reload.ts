@@ -16,7 +16,7 @@ export function notReloadable(current: EmbeddedNatsOptions, next: EmbeddedNatsOp
   if ((current.jetstreamDomain ?? "") !== (next.jetstreamDomain ?? "")) names.push("jetstream domain");
   if ((current.operators === undefined) !== (next.operators === undefined)) names.push("operator");
   if (effectivePort(current.webSocket, next.webSocket) !== next.webSocket) names.push("websocket");
-  if (effectivePort(current.mqtt, next.mqtt) !== next.mqtt) names.push("mqtt");
+  if (effectivePort(current.mqtt, next.mqtt) !== next.mqtt && !losesLastBridge(current, next)) names.push("mqtt");
   return [...names, ...fixedInCluster(current.cluster, next.cluster)];
 }
 
@@ -28,7 +28,8 @@ export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNat
     ? cluster
     : effectiveCluster(cluster, next.cluster);
   const webSocket = effectivePort(current.webSocket, next.webSocket);
-  const mqtt = effectivePort(current.mqtt, next.mqtt);
+  const keptMqtt = effectivePort(current.mqtt, next.mqtt);
+  const mqtt = keptMqtt && losesLastBridge(current, next) ? { ...keptMqtt, bridges: [] } : keptMqtt;
   const isSameKind = (current.operators === undefined) === (next.operators === undefined);
   const operators = isSameKind ? next.operators : current.operators;
   const { cluster: _, webSocket: __, operators: ___, mqtt: ____, ...rest } = next;
@@ -37,6 +38,11 @@ export function effectiveOptions(current: EmbeddedNatsOptions, next: EmbeddedNat
     ...{ ...(newCluster && { cluster: newCluster }), ...(webSocket && { webSocket }) },
     ...{ ...(operators && { operators }), ...(mqtt && { mqtt }) },
   };
+}
+
+/** A broker without a port goes on, and reports what the bridges have left. */
+function losesLastBridge(current: EmbeddedNatsOptions, next: EmbeddedNatsOptions): boolean {
+  return current.mqtt?.hasNoPort === true && next.mqtt === undefined;
 }
 
 /** A WebSocket or MQTT port's address, its presence and its use of TLS cannot change. */

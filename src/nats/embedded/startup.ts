@@ -60,7 +60,7 @@ export async function startNatsServer(
 
 async function openMqttPort(
   server: NatsServer,
-  { host, port, tls, tlsPort }: MqttOptions,
+  { host, port, tls, tlsPort, hasNoPort }: MqttOptions,
   opening: Promise<void>,
 ): Promise<void> {
   const { MqttPort } = await loadMqtt();
@@ -69,7 +69,9 @@ async function openMqttPort(
       if (!(cause instanceof NetworkFailed)) throw cause;
       throw Object.assign(new MqttPortFailed(cause.code, cause.message, { cause }), { isTlsPort: address === tlsPort });
     });
-  const listener = await listen({ host, port }, tlsPort === undefined && demandsCertificates(tls));
+  const listener = hasNoPort === true
+    ? nobody({ host, port })
+    : await listen({ host, port }, tlsPort === undefined && demandsCertificates(tls));
   const tlsListener = tlsPort && await listen(tlsPort, demandsCertificates(tls)).catch((error) => {
     listener.close();
     throw error;
@@ -94,7 +96,7 @@ export function unusedNatsServer(options: EmbeddedNatsOptions, ports: NatsServer
   return new NatsServer({ ...rest, unused: true }, ports, nobody(options));
 }
 
-function nobody({ host, port }: EmbeddedNatsOptions): Listener {
+function nobody({ host, port }: Address): Listener {
   const closed = Promise.withResolvers<undefined>();
   return { address: { host, port }, accept: () => closed.promise, close: () => closed.resolve(undefined) };
 }

@@ -27,6 +27,11 @@ export const FINDING_CODES = [
   "source_unverified",
   "queue_full",
   "limit_near",
+  // An MQTT bridge
+  "bridge_disconnected",
+  "bridge_blocked",
+  "bridge_dropping",
+  "bridge_removed",
   // The server or the cluster
   "no_leader",
   "not_serving",
@@ -50,7 +55,7 @@ export const FINDING_CODES = [
 
 export type FindingCode = typeof FINDING_CODES[number];
 
-/** One problem. Its texts contain no payloads and no subjects of stored messages, so they reveal no keys. */
+/** One problem. Its texts contain no payloads and no subjects of stored messages, so they reveal no keys. A bridge's finding names the topic that it cannot forward. */
 export interface Finding {
   readonly code: FindingCode;
   /** `error`: clients are not served. `warning`: something needs attention. `notice`: it may be intended. */

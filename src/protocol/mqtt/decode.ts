@@ -1,4 +1,5 @@
 /** Decodes the packets that a client sends. */
+import { BRIDGE_PROPERTY } from "../bridge_settings.ts";
 import type { Offset } from "../units.ts";
 import { BadPacket, FieldReader, malformed, NOTHING, textOf, tooMany, violation } from "./fields.ts";
 import {
@@ -15,7 +16,15 @@ import {
   type SubscriptionOptions,
   type Version,
 } from "./packets.ts";
-import { FORWARDED, NO_PROPERTIES, numberIn, type Properties, Property, readProperties } from "./properties.ts";
+import {
+  FORWARDED,
+  NO_PROPERTIES,
+  numberIn,
+  type Properties,
+  propertiesIn,
+  Property,
+  readProperties,
+} from "./properties.ts";
 
 /** A Mosquitto bridge sets this bit of the protocol level. */
 const BRIDGE_BIT = 0x80;
@@ -201,6 +210,7 @@ function readConnect(reader: FieldReader, onVersion?: (version: Version) => void
     type: PacketType.connect,
     version,
     isBridge: (level & BRIDGE_BIT) !== 0,
+    ...hasBridgeProperty(properties) && { keepsOrder: true },
     cleanStart,
     keepAlive,
     clientId: reader.text(),
@@ -214,6 +224,10 @@ function readConnect(reader: FieldReader, onVersion?: (version: Version) => void
     takesReasonStrings: version === 5 && numberIn(properties, Property.requestProblemInformation) !== 0,
     hasAuthenticationMethod: properties.values.has(Property.authenticationMethod),
   };
+}
+
+function hasBridgeProperty({ forwarded }: Properties): boolean {
+  return [...propertiesIn(forwarded)].some(([, value]) => Array.isArray(value) && value[0] === BRIDGE_PROPERTY);
 }
 
 function readWill(reader: FieldReader, flags: number, version: Version): ConnectPacket["will"] {

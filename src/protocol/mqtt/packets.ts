@@ -73,6 +73,8 @@ export interface ConnectPacket {
   readonly version: Version;
   /** A broker that connects as a client. Its subscriptions have No Local and Retain As Published. */
   readonly isBridge: boolean;
+  /** A bridge of this server's kind, which repeats a refused message. No later one may overtake that. */
+  readonly keepsOrder?: true;
   readonly clientId: string;
   readonly cleanStart: boolean;
   /** In seconds, like all intervals. */

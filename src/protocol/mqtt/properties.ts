@@ -17,14 +17,19 @@ export const Property = {
   requestProblemInformation: 0x17,
   willDelay: 0x18,
   requestResponseInformation: 0x19,
+  responseInformation: 0x1a,
   serverReference: 0x1c,
   reasonString: 0x1f,
   receiveMaximum: 0x21,
   topicAliasMaximum: 0x22,
   topicAlias: 0x23,
   maximumQos: 0x24,
+  retainAvailable: 0x25,
   userProperty: 0x26,
   maximumPacketSize: 0x27,
+  wildcardsAvailable: 0x28,
+  identifiersAvailable: 0x29,
+  sharingAvailable: 0x2a,
 } as const;
 
 export type PropertyId = typeof Property[keyof typeof Property];
@@ -55,6 +60,11 @@ const FORMATS: ReadonlyMap<number, Format> = new Map([
   [Property.maximumQos, "flag"],
   [Property.userProperty, "pair"],
   [Property.maximumPacketSize, "long"],
+  [Property.responseInformation, "text"],
+  [Property.retainAvailable, "flag"],
+  [Property.wildcardsAvailable, "flag"],
+  [Property.identifiersAvailable, "flag"],
+  [Property.sharingAvailable, "flag"],
 ]);
 
 /** The properties that a server passes on unchanged, and in their order. */

@@ -42,6 +42,8 @@ export interface Claim {
   readonly pacedBytes?: number | undefined;
   /** Whether an ack can refuse a publish. Otherwise a refusal closes the connection. */
   readonly takesRefusals: boolean;
+  /** The connection is a bridge's, and marks every repeated PUBLISH as a duplicate. */
+  readonly isBridge?: true | undefined;
 }
 
 export interface ConnectRequest extends Claim {

@@ -8,5 +8,5 @@ export { detachedLoaders, type StreamLoader } from "./load/stream_loader.ts";
 export type { PageQuery } from "./page.ts";
 export { channelNameFor } from "./api/stream_channel_name.ts";
 export { deliveryIn } from "./mirror/mirror_protocol.ts";
-export { readStored } from "./read/stored_copy.ts";
+export { readStored, type StoredCopy } from "./read/stored_copy.ts";
 export { OfflineApi } from "./limits/offline_api.ts";

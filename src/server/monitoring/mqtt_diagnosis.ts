@@ -2,6 +2,7 @@
 import type { AccountStatus, BrokerLimits, FullQueue } from "../../ports/mqtt.ts";
 import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import { formatBytes } from "../../protocol/measures.ts";
+import { diagnoseBridge } from "./bridge_reports.ts";
 import type { Monitored } from "./pages.ts";
 import { counted, NEAR } from "./wording.ts";
 import { adminCommand } from "../../protocol/monitoring/remedies.ts";
@@ -10,11 +11,14 @@ import { adminCommand } from "../../protocol/monitoring/remedies.ts";
 export function diagnoseMqtt({ mqtt }: Monitored, isIncluded: (account: string) => boolean): Finding[] {
   const status = mqtt?.status;
   if (status === undefined) return [];
-  return status.accounts.filter(({ account }) => isIncluded(account)).flatMap((each) => [
-    ...nearLimits(each, status.limits),
-    ...(each.usedShare < NEAR ? [] : [shareFinding(each)]),
-    ...each.fullQueues.map((queue) => queueFinding(each.account, queue)),
-  ]);
+  const bridges = status.bridges.filter(({ account }) => isIncluded(account)).flatMap(diagnoseBridge);
+  return bridges.concat(
+    status.accounts.filter(({ account }) => isIncluded(account)).flatMap((each) => [
+      ...nearLimits(each, status.limits),
+      ...(each.usedShare < NEAR ? [] : [shareFinding(each)]),
+      ...each.fullQueues.map((queue) => queueFinding(each.account, queue)),
+    ]),
+  );
 }
 
 function queueFinding(account: string, queue: FullQueue): Finding {

@@ -2,6 +2,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import { SECOND } from "../../protocol/jetstream/mod.ts";
 import { labelText } from "../../protocol/monitoring/metrics_text.ts";
+import { bridgeMetrics } from "./bridge_reports.ts";
 import { diagnose } from "./diagnosis.ts";
 import { table } from "./metrics_table.ts";
 import type { Monitored } from "./pages.ts";
@@ -13,7 +14,8 @@ const ROWS_MAX = 2048;
 /** `address` is the value of the label `server_id`. */
 export async function problemMetrics(server: Monitored, address: string, clock: Clock): Promise<string> {
   return await findingMetrics(server, address, clock) + sourceMetrics(server, address) +
-    remoteMetrics(server, address) + queueMetrics(server, address) + unclaimedMetrics(server, address);
+    remoteMetrics(server, address) + queueMetrics(server, address) + unclaimedMetrics(server, address) +
+    bridgeMetrics(server.mqtt?.status.bridges ?? [], address);
 }
 
 function unclaimedMetrics({ streaming, leader, account: own }: Monitored, address: string): string {

@@ -97,6 +97,8 @@ async function listPage(
       return leafRows(server, query);
     case "sessions":
       return sessionRows(server, query);
+    case "bridges":
+      return bridgeRows(server, query);
     case "retained":
       return retainedRows(server, query);
     case "subscriptions":
@@ -211,11 +213,22 @@ function retainedRows({ mqtt }: Monitored, query: ListQuery): ListPage {
   return { total: found.length, rows: sortedPage(found, (a, b) => byBytes(a.account, b.account), query) };
 }
 
+function bridgeRows({ mqtt }: Monitored, query: ListQuery): ListPage {
+  const found = (mqtt?.status.bridges ?? []).filter(({ name }) => name.toLowerCase().includes(query.search));
+  const rows = found.map(({ name, account, state, remote, error, obstacles, backlog, sent, dropped, ...rest }) => ({
+    ...{ name, account, state, remote, backlog, sent, dropped, received: rest.received },
+    ...{ error: error?.cause, obstacles: obstacles.map(({ cause }) => cause) },
+    ...{ queued_bytes: rest.queuedBytes, oldest_seconds: Math.floor(rest.oldestAge / 1_000) },
+  }));
+  return { total: rows.length, rows: sortedPage(rows, (a, b) => byBytes(a.name, b.name), query) };
+}
+
 /** Only the leader has these tabs. */
-function mqttTabs({ mqtt, leader }: Monitored): { sessions?: number; retained?: number } {
+function mqttTabs({ mqtt, leader }: Monitored): { sessions?: number; retained?: number; bridges?: number } {
   if (mqtt === undefined || leader !== "here") return {};
-  const { accounts } = mqtt.status;
+  const { accounts, bridges } = mqtt.status;
   return {
+    ...bridges.length > 0 && { bridges: bridges.length },
     sessions: accounts.reduce((sum, { sessions }) => sum + sessions, 0),
     retained: accounts.reduce((sum, { retainedMessages }) => sum + retainedMessages, 0),
   };

@@ -5,6 +5,7 @@
 import { sleep } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import type { AccountStatus, AccountTap } from "../../ports/mqtt.ts";
+import type { BridgeStatus } from "../../ports/mqtt_bridges.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { Pauses, SLICE_TIME, yieldToInput } from "../../ports/time_slices.ts";
 import { type ConnectionRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
@@ -13,6 +14,8 @@ import { type Awaitable, isLater, type Millis } from "../../protocol/units.ts";
 import { Accepted } from "./accepted.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { awaitEarlierCommits, openStream } from "./broker_stream.ts";
+import { loadBridges } from "./bridge_loader.ts";
+import type { Bridges } from "./bridges/bridges.ts";
 import { Captures } from "./captures.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import { fullQueuesOf } from "./full_queues.ts";
@@ -87,6 +90,10 @@ export class AccountBroker {
   #tap: AccountTap | undefined;
   #handlers: Handlers | undefined;
   #dueWills: Will[] = [];
+  /** Set once the account has had a bridge. */
+  #bridges: Bridges | undefined;
+  /** The configuration that {@link #configureBridges} has got, or is about to. */
+  #bridgeSettings: object | undefined;
 
   constructor(deps: AccountDependencies, beginning: Beginning) {
     this.#deps = deps;
@@ -124,6 +131,10 @@ export class AccountBroker {
       usedShare: this.#handlers === undefined ? 0 : usedShareOf(this.#handlers.parts),
       fullQueues: fullQueuesOf(sessions, this.#deps.host.limits),
     };
+  }
+
+  get bridges(): readonly BridgeStatus[] {
+    return this.#bridges?.statuses ?? [];
   }
 
   get sessions(): SessionView[] {
@@ -164,6 +175,7 @@ export class AccountBroker {
   }
 
   receive(peer: Peer, request: ConnectionRequest): void {
+    this.#followReload();
     this.#schedule(() => this.#handleOrHold(peer, request));
   }
 
@@ -181,6 +193,8 @@ export class AccountBroker {
   maintain(): void {
     const parts = this.#handlers?.parts;
     parts?.log.check();
+    this.#followReload();
+    if (!this.#isClosed) this.#bridges?.maintain();
     if (this.#isRecovered) this.#handlers?.reassignment.maintain();
     if (this.#isRecovered) {
       parts?.accepted.maintain();
@@ -189,7 +203,9 @@ export class AccountBroker {
       this.#handlers?.statistics.maintain();
     }
     if (parts !== undefined && isAdoptionDue(parts)) this.#schedule(() => adoptRetained(parts));
-    if (parts !== undefined && isMergeDue(parts)) this.#schedule(() => mergeRestored(parts, this.#ready.sessions));
+    if (parts !== undefined && isMergeDue(parts)) {
+      this.#schedule(() => mergeRestored(parts, this.#ready.sessions).then(() => this.#configureBridges()));
+    }
     if (this.#dueWills.length > 0) this.#schedule(() => this.#resumeWills());
   }
 
@@ -198,6 +214,7 @@ export class AccountBroker {
     this.#tasks = [];
     for (const abort of this.#aborts) abort(new NotCommitted("busy", "the MQTT broker restarts"));
     this.#tap?.close();
+    this.#bridges?.close();
     this.#handlers?.parts.log.close();
     this.#handlers?.parts.captures.close();
     this.#handlers?.parts.subscriptions.close();
@@ -223,6 +240,7 @@ export class AccountBroker {
     for (const session of recovered.sessions) sessions.recovered(session);
     this.#dueWills = [...recovered.dueWills];
     await adoptRetained(parts);
+    await this.#configureBridges();
     await this.#resumeWills();
     this.#isRecovered = true;
     deps.memory?.invalidate();
@@ -261,6 +279,24 @@ export class AccountBroker {
     return recovered;
   }
 
+  #followReload(): void {
+    if (!this.#isRecovered || this.#bridgeSettings === this.#deps.host.bridges) return;
+    this.#bridgeSettings = this.#deps.host.bridges;
+    this.#schedule(() => this.#configureBridges());
+  }
+
+  async #configureBridges(): Promise<void> {
+    const { parts, parts: { host, account }, sessions } = this.#ready;
+    this.#bridgeSettings = host.bridges;
+    const isNeeded = host.bridges.some((each) => each.account === account) ||
+      sessions.all.values().some(({ record }) => record.bridge !== undefined);
+    if (!isNeeded) return;
+    const { Bridges } = await loadBridges();
+    if (this.#isClosed) return;
+    this.#bridges ??= new Bridges({ parts, sessions, receive: (peer, request) => this.receive(peer, request) });
+    this.#bridges.configure();
+  }
+
   async #resumeWills(): Promise<void> {
     const { parts } = this.#ready;
     if (parts.log.isWritable) { for (const will of this.#dueWills.splice(0)) await resumeWill(parts, will); }
@@ -274,6 +310,7 @@ export class AccountBroker {
       ? matched.filter(({ session }) => session.peer?.takeResponse(message.subject))
       : matched;
     router.cast(message, recipients);
+    if (!isServerReply) this.natsPublishes.forward(message, recipients);
     return recipients.length > 0;
   }
 

@@ -5,6 +5,7 @@ import { mayYetCommit, NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import { type Counters, type MqttStatus, NODE_TIMEOUT, type NodeLink } from "../../ports/mqtt.ts";
+import { type BridgeStatus, idleStatus } from "../../ports/mqtt_bridges.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
@@ -32,6 +33,7 @@ type Provided =
   | "account"
   | "problems"
   | "notice"
+  | "warn"
   | "counters"
   | "traffic"
   | "server"
@@ -95,7 +97,28 @@ export class Broker implements MqttInspector {
   get status(): MqttStatus {
     const { connections, dropped, limits } = this.#deps.host;
     const accounts = [...this.#accounts.values()].map(({ broker }) => broker.status);
-    return { ...this.#counters, connections, dropped: dropped + this.#counters.dropped, limits, accounts };
+    return {
+      ...this.#counters,
+      connections,
+      dropped: dropped + this.#counters.dropped,
+      limits,
+      accounts,
+      bridges: this.#bridges,
+    };
+  }
+
+  get #bridges(): BridgeStatus[] {
+    const known = [...this.#accounts.values()].flatMap(({ broker }) => broker.bridges);
+    const configured = this.#stopServing === undefined ? [] : this.#deps.host.bridges;
+    const absent = configured.filter((each) =>
+      !known.some(({ name, account }) => name === each.name && account === each.account)
+    );
+    return known.concat(absent.map((each) => {
+      const cause = this.#isEnabled(each.account)
+        ? this.#accounts.get(each.account)?.outage?.cause ?? "its queue is being read"
+        : "its account has no JetStream";
+      return idleStatus(each, { cause, remedy: "If that lasts, read the server's log." });
+    }));
   }
 
   /** The estimated bytes of all sessions, subscriptions, wills and receipts. */
@@ -197,13 +220,16 @@ export class Broker implements MqttInspector {
     return `the stream "${STREAM_NAME}" cannot be used: ${outage.cause}`;
   }
 
-  /** Wills and expiry are due in an account even if no client connects. */
+  /** Wills, expiry and bridges are due in an account even if no client connects. */
   #openStoredAccounts(): void {
     const { machine, accounts } = this.#deps;
     for (const [key, { streams }] of machine.state.accounts) {
       const name = key === STREAMING_ACCOUNT ? accounts.streaming : key;
       const isDue = streams.has(STREAM_NAME) && !this.#accounts.has(name) && this.#keyOf(name) === key;
       if (isDue && this.#isEnabled(name)) this.#open(name, 0, false);
+    }
+    for (const { account } of this.#deps.host.bridges) {
+      if (!this.#accounts.has(account) && this.#isEnabled(account)) this.#open(account, 0, false);
     }
   }
 
@@ -231,6 +257,7 @@ export class Broker implements MqttInspector {
       ...this.#deps,
       ...own,
       notice,
+      warn: (text: string) => this.#deps.log.warn(text),
       streamIn,
       traffic: this.#trafficOf(account),
       server: this.#server,

@@ -3,6 +3,7 @@ import type { ClusterClock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Counters, MqttHost } from "../../ports/mqtt.ts";
+import type { BridgeCounters } from "../../ports/mqtt_bridges.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine, StreamChannel } from "../../streaming/mod.ts";
 import type { Publisher } from "../publish/mod.ts";
@@ -29,6 +30,7 @@ export interface AccountDependencies {
   readonly deliveries: DeliveryMemory;
   readonly problems: Pick<LimitedLog, "error" | "refusal">;
   readonly notice: (text: string) => void;
+  readonly warn: (text: string) => void;
   readonly counters: Counters;
   /** The estimated memory of the sessions with their wills, and the number of their QoS 2 receipts. */
   readonly held: { sessionBytes: number; receipts: number };
@@ -49,6 +51,8 @@ export interface Traffic {
   expired: number;
   /** The most sessions that `$SYS/broker` has counted. */
   mostSessions: number;
+  /** By the bridge's name. */
+  bridges?: Map<string, BridgeCounters>;
 }
 
 /** Runs a task after all earlier ones of the account. No other starts until it has finished. */

@@ -6,7 +6,8 @@ import type { Session } from "./session.ts";
 export function fullQueuesOf(sessions: readonly Session[], limits: BrokerLimits): FullQueue[] {
   const { maxQueuedMessages, maxQueuedBytes } = limits;
   const found: FullQueue[] = [];
-  for (const { record: { clientId }, peer, queue: { count, bytes, missed, missedSize } } of sessions) {
+  for (const { record: { clientId, bridge }, peer, queue: { count, bytes, missed, missedSize } } of sessions) {
+    if (bridge !== undefined) continue;
     const isFull = count >= maxQueuedMessages || bytes + missedSize > maxQueuedBytes;
     const isLong = count >= NEAR * maxQueuedMessages;
     if (!isFull && !isLong && bytes < NEAR * maxQueuedBytes) continue;

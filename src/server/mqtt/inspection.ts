@@ -75,14 +75,17 @@ export function inspectorOf(run: Run): AccountInspector {
         for (const sequence of found) {
           removed++;
           const subject = subjectOf(parts, sequence);
-          parts.retained.set({
+          const empty = {
             subject,
             payload: NOTHING,
             properties: NOTHING,
             qos: 0,
             retain: true,
             lifetime: undefined,
-          });
+          } as const;
+          // A bridge's remote has a copy.
+          parts.router.queueForBridges(empty, parts.subscriptions.bridgesOf(empty, undefined), parts);
+          parts.retained.set(empty);
           await parts.log.whenReady();
           if (pauses.isDue) await pauses.pause();
         }

@@ -8,6 +8,8 @@ import { millisFromNanos } from "../../protocol/units.ts";
 import { deliveryIn } from "../jetstream/mod.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { aged } from "./records.ts";
+import { isBridge } from "./router.ts";
+import type { Recipient } from "./subscriptions.ts";
 import type { MemoryBudget } from "../../protocol/memory_budget.ts";
 import { skipsFullQueues } from "../../protocol/jetstream/mod.ts";
 
@@ -15,6 +17,8 @@ import { skipsFullQueues } from "../../protocol/jetstream/mod.ts";
 const WAITING_BYTES = 32 * 1024 * 1024;
 /** What a message counts for besides its bytes. */
 const MESSAGE_BYTES = 256;
+
+const TOO_MANY = "too many publishes are waiting";
 
 type Done = (result: NatsPublishResult) => void;
 
@@ -31,15 +35,28 @@ export class NatsPublishes {
 
   /** Calls `done` after the commit. */
   receive(request: NatsPublish, done: Done): void {
-    const { message } = request;
+    if (!this.#schedule(request.message, (parts) => publish(parts, request, done))) done(refusal(TOO_MANY));
+  }
+
+  /** Queues a plain NATS message for the bridges among its recipients. */
+  forward(message: MqttMessage, recipients: readonly Recipient[]): void {
+    if (!recipients.some(isBridge)) return;
+    const queue = ({ router, subscriptions }: AccountParts) =>
+      router.queueForBridges(message, subscriptions.bridgesOf(message, undefined), this);
+    if (!this.#schedule(message, queue)) { for (const { session } of recipients) session.limit?.missed(TOO_MANY); }
+  }
+
+  /** Returns `false` if too much is waiting. */
+  #schedule(message: MqttMessage, task: (parts: AccountParts) => void): boolean {
     const size = MESSAGE_BYTES + message.subject.length + message.properties.length + message.payload.length;
     const limit = Math.min(WAITING_BYTES, 2 * (this.#budget?.workBytes ?? Infinity));
-    if (this.#waitingBytes > limit) return done(refusal("too many publishes are waiting"));
+    if (this.#waitingBytes > limit) return false;
     this.#waitingBytes += size;
     this.#run((parts) => {
       this.#waitingBytes -= size;
-      publish(parts, request, done);
+      task(parts);
     });
+    return true;
   }
 }
 

@@ -76,6 +76,7 @@ export class Publications {
       else this.#report(session, refusal);
     }
     if (recipients.length === 0) return;
+    router.queueForBridges(message, recipients, session);
     this.#waitingRecipients += recipients.length;
     log.after(() => {
       this.#waitingRecipients -= recipients.length;
@@ -90,13 +91,16 @@ export class Publications {
     const isCaptured = captures.isCaptured(message.subject);
     peer.acceptedFrom = isCaptured || message.qos === 2 ? Infinity : Math.min(peer.acceptedFrom, number);
     if (accepted.has(peer.token, number) === true) return this.#acceptAgain(publication);
+    // A bridge marks every repetition. Its peer may have lost its state, and then uses the identifier again.
+    const isFirstCopy = peer.isBridge && publication.isDuplicate !== true && publication.isRepeated !== true;
+    if (isFirstCopy && message.qos === 2) this.#forget(session, id);
     const receipt = message.qos === 2 ? session.receipts.get(id) : undefined;
     if (receipt !== undefined) return this.#repeat(publication, receipt);
     const excess = message.qos === 2 ? refusalOfReceipt(this.#parts, session) : undefined;
     if (excess !== undefined) return this.#refuseForSpace(publication, Reason.quotaExceeded, excess, isCaptured);
     if (!isCaptured) return this.#route(publication, true);
     // After the stream has stored the message, a refusal makes the client repeat it.
-    const refusal = router.refusalOf(message, []);
+    const refusal = router.refusalOf(message, this.#parts.subscriptions.bridgesOf(message, session.record.clientId));
     if (refusal !== undefined) return this.#refuseForSpace(publication, Reason.quotaExceeded, refusal, true);
     if (message.qos === 1) return this.#offer(publication, undefined);
     const attempt = captures.attempt(`${peer.token}.${number}`, message.subject);

@@ -189,6 +189,15 @@ export class Queue {
     this.#sendWaiting();
   }
 
+  /** As {@link withdraw}. If the receiver may hold the packet identifier, the completion stays, and frees it later. */
+  abandon(sequence: Sequence): void {
+    const { log } = this.#deps;
+    const size = log.sizeOfBody(log.bodyOf(sequence));
+    const hasCompletion = log.index.subjectAt(sequence + 1)?.name === this.completionSubject;
+    if (hasCompletion && sequence <= this.sent) this.#discard(sequence, size);
+    else this.withdraw({ sequence, size });
+  }
+
   /** Removes all committed records. */
   clear(): void {
     const { log } = this.#deps;

@@ -42,6 +42,8 @@ export const Kind = {
   adoption: "a",
   /** `d`: an {@link AcceptedRecord}. The last run per token counts. */
   accepted: "d",
+  /** `b.<bridge>.<stream>`: a {@link PositionRecord}, which follows the entry of its message. The last one counts. */
+  position: "b",
 } as const;
 
 export interface SessionRecord {
@@ -63,6 +65,21 @@ export interface SessionRecord {
   login?: string | undefined;
   /** Whether the last CONNECT was admitted above the storage limits. */
   isAboveLimit?: boolean | undefined;
+  /** Set for the session of a bridge. */
+  bridge?: BridgeRecord | undefined;
+}
+
+export interface BridgeRecord {
+  /** The filters that the bridge's session at the remote may have. */
+  readonly filters: readonly string[];
+}
+
+/** A message of a stream that a bridge has copied into its queue. The times are decimal, and identify both. */
+export interface PositionRecord {
+  readonly sequence: Sequence;
+  readonly time: string;
+  /** The stream's creation; absent for a STAN channel. */
+  readonly created?: string | undefined;
 }
 
 export interface SubscriptionRecord extends SubscriptionRequest {
@@ -214,7 +231,9 @@ const SHAPES = new Map(Object.entries<Record<string, Check>>({
     sent: isSequence,
     login: optional(isText),
     isAboveLimit: optional(isFlag),
+    bridge: optional((value) => isObject(value) && isListOf(isText)(value["filters"])),
   } satisfies Shape<SessionRecord>,
+  [Kind.position]: { sequence: isSequence, time: isText, created: optional(isText) } satisfies Shape<PositionRecord>,
   [Kind.subscription]: {
     filter: isText,
     qos: isUpTo(2),

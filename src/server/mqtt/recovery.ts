@@ -1,5 +1,6 @@
 /** Rebuilds an account's state from its stream, and removes what a crash has left behind. Payloads stay on disk. */
 import { Pauses } from "../../ports/time_slices.ts";
+import { BRIDGE_WINDOW_MAX } from "../../protocol/bridge_settings.ts";
 import { parseFilter } from "../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
@@ -84,7 +85,11 @@ class Recovery {
       if (record === undefined) continue;
       const id = Number(ownerOf(name));
       const session = { ...newSession(id, record, new Queue(this.#parts, id), timeOffset), sequence: last };
-      session.queue.sent = record.closedAt === 0 ? log.next - 1 : record.sent;
+      session.queue.sent = record.bridge
+        ? lastSentByBridge(log, session.queue)
+        : record.closedAt === 0
+        ? log.next - 1
+        : record.sent;
       // A clean start is committed before the earlier session is removed.
       byClient.set(record.clientId, session);
       this.#checkMemory(byClient.size);
@@ -172,6 +177,18 @@ class Recovery {
       if (this.#pauses.isDue) await this.#pauses.pause();
     }
   }
+}
+
+/** A bridge records no connections. It sends in order, and only a committed removal moves its window on. */
+function lastSentByBridge({ index }: AccountParts["log"], queue: Queue): Sequence {
+  const lastOf = (subject: string) => {
+    let last = index.subject(subject)?.first ?? 0;
+    for (let left = 2 * BRIDGE_WINDOW_MAX; left > 0 && last > 0 && index.nextTo(last) > 0; left--) {
+      last = index.nextTo(last);
+    }
+    return last;
+  };
+  return lastOf(queue.completionSubject) || lastOf(queue.entrySubject);
 }
 
 /** The subjects of the records that belong to a session. */

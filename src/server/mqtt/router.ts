@@ -42,6 +42,14 @@ export class Router {
 
   /** Returns why the limits do not admit what the message would store. */
   refusalOf(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
+    for (const { session: { limit } } of message.qos === 0 ? [] : recipients) {
+      const refusal = limit?.refusalOf(message);
+      if (refusal !== undefined) return refusal;
+    }
+    return this.#refusalToStore(message, recipients);
+  }
+
+  #refusalToStore(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
     const size = storageOf(message, recipients) + (message.qos === 2 ? RECORD_BYTES : 0);
     if (size === 0) return undefined;
     const freed = message.retain && message.payload.length === 0 ? this.#retained.sizeOf(message.subject) : 0;
@@ -67,7 +75,7 @@ export class Router {
   /** Returns why a recipient would miss the message. */
   refusalToQueue(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
     for (const { qos, session: { queue, record } } of recipients) {
-      const limit = qos > 0 ? this.#exceededLimit(queue, message) : undefined;
+      const limit = qos > 0 && record.bridge === undefined ? this.#exceededLimit(queue, message) : undefined;
       if (limit === undefined) continue;
       return `the queue of client ${JSON.stringify(record.clientId)} is full, so the consumer waits: ` +
         `connect the client, remove its session, or raise ${limit}`;
@@ -85,12 +93,35 @@ export class Router {
    */
   route(message: MqttMessage, recipients: readonly Recipient[], closing?: Record): Sequence {
     const log = this.#log;
-    const queued = message.qos === 0 ? [] : recipients.filter((each) => each.qos > 0 && this.#hasSpace(each, message));
-    for (const { session, isOwed } of queued) if (isOwed === true) this.#overtake(session, message.subject);
+    const queued = recipients.filter((each) => each.qos > 0 && this.#hasSpace(each, message));
+    // A bridge owes the remote the retained state, which a message without that flag does not replace.
+    for (const each of queued) {
+      if (each.isOwed === true && !isBridge(each)) this.#overtake(each.session, message.subject);
+    }
     if (queued.length > 0) this.#enqueue(message, queued, closing === undefined ? 0 : 1);
     const sequence = closing === undefined ? 0 : log.append(...closing);
     if (queued.length < recipients.length) log.after(() => this.cast(message, recipients));
     return sequence;
+  }
+
+  /**
+   * Queues a message whose publisher gets no ack for the bridges among its recipients. Unless one of them could send it at
+   * once, it shares a later commit.
+   */
+  queueForBridges(message: MqttMessage, recipients: readonly Recipient[], sender: object): void {
+    if (!recipients.some(isBridge)) return;
+    const bridges = recipients.filter(isBridge);
+    const refusal = this.#refusalToStore({ ...message, qos: 1, retain: false }, bridges);
+    if (refusal !== undefined) return bridges.forEach(({ session }) => session.limit?.missed(refusal));
+    const queued = bridges.filter((each) => this.#hasSpace(each, message));
+    const isAwaited = queued.some(({ session: { peer, queue } }) => peer !== undefined && queue.count === 0);
+    if (queued.length > 0) this.#enqueue(message, queued, 0, isAwaited || !this.#log.mayDefer ? undefined : sender);
+  }
+
+  /** As {@link route} for one recipient, whatever the limits. */
+  copy(message: MqttMessage, recipient: Recipient, closing: Record): Sequence {
+    this.#enqueue(message, [recipient], 1);
+    return this.#log.append(...closing);
   }
 
   /** Sends the message to the recipients with QoS 0, behind their queued messages of its topic. */
@@ -133,24 +164,30 @@ export class Router {
     this.#deps.problems.error(() => `MQTT: ${slow} ${JSON.stringify(name)} is too slow, so ${loss} QoS 0 messages`);
   }
 
-  #enqueue(message: MqttMessage, recipients: readonly Recipient[], closing: number): void {
+  /** With `sender` the records are deferred. */
+  #enqueue(message: MqttMessage, recipients: readonly Recipient[], closing: number, sender?: object): void {
     const log = this.#log;
-    const count = recipients.reduce((sum, { qos }) => sum + qos, closing);
-    const body = encodeRecord({ count } satisfies BodyRecord, message);
-    const size = body.length;
-    const first = log.append(Kind.body, body);
-    const offers = recipients.map((entry) => {
-      const { queue } = entry.session;
-      const sequence = log.append(queue.entrySubject, encodeEntry(entry));
-      if (entry.qos === 2) log.append(queue.completionSubject, EMPTY);
-      queue.added(size, entry.shared !== "");
-      return { sequence, entry, message, size };
-    });
-    log.after(() => {
+    const committed = () => {
       this.#deps.order.committed(message.subject, first + count);
       this.#deps.expiry.committed(first, message);
       for (const queued of offers) queued.entry.session.queue.offer(queued);
+    };
+    const append = (subject: string, data: Uint8Array) =>
+      sender === undefined ? log.append(subject, data) : log.appendDeferred(subject, data);
+    const count = recipients.reduce((sum, { qos }) => sum + qos, closing);
+    const body = encodeRecord({ count } satisfies BodyRecord, message);
+    const size = body.length;
+    const first = sender === undefined
+      ? append(Kind.body, body)
+      : log.appendDeferred(Kind.body, body, { sender, committed });
+    const offers = recipients.map((entry) => {
+      const { queue } = entry.session;
+      const sequence = append(queue.entrySubject, encodeEntry(entry));
+      if (entry.qos === 2) append(queue.completionSubject, EMPTY);
+      queue.added(size, entry.shared !== "");
+      return { sequence, entry, message, size };
     });
+    if (sender === undefined) log.after(committed);
   }
 
   /** Returns the key of the limit that keeps the message out of the queue. `doctor` then reports the queue as full. */
@@ -162,7 +199,8 @@ export class Router {
     return isLong ? "max_queued_messages" : "max_queued_bytes";
   }
 
-  #hasSpace({ session: { queue, record } }: Recipient, message: MqttMessage): boolean {
+  #hasSpace({ session: { queue, record, limit: own } }: Recipient, message: MqttMessage): boolean {
+    if (record.bridge !== undefined) return own?.admit(message) ?? true;
     const { counters, problems, account } = this.#deps;
     const limit = this.#exceededLimit(queue, message);
     if (limit === undefined) return true;
@@ -205,6 +243,10 @@ export function storageOf(message: MqttMessage, recipients: readonly Recipient[]
   }
   const size = recordSizeOf(message);
   return (isRetained(message) ? size + message.subject.length : 0) + (entries > 0 ? size + entries : 0);
+}
+
+export function isBridge({ session }: Recipient): boolean {
+  return session.record.bridge !== undefined;
 }
 
 function isRetained({ retain, payload }: MqttMessage): boolean {

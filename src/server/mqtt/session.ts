@@ -28,9 +28,11 @@ export class Peer {
   #responses: Map<string, number> | undefined;
   readonly token: string;
   readonly pacedBytes: number | undefined;
-  readonly window: number;
+  /** A bridge changes it. */
+  window: number;
   readonly windowBytes: number;
   readonly takesRefusals: boolean;
+  readonly isBridge: boolean;
 
   constructor(readonly link: NodeLink, readonly id: number, claim: Claim, readonly traffic: Traffic) {
     this.token = claim.token;
@@ -38,6 +40,7 @@ export class Peer {
     this.window = claim.window;
     this.windowBytes = claim.windowBytes;
     this.takesRefusals = claim.takesRefusals;
+    this.isBridge = claim.isBridge === true;
   }
 
   expectResponse(subject: string): void {
@@ -100,6 +103,18 @@ export interface Will extends WillRecord {
   readonly message: MqttMessage;
 }
 
+/** Replaces the limits of a session's queue. */
+export interface QueueLimit {
+  /** Returns why the message's publisher must be refused. */
+  refusalOf(message: MqttMessage): string | undefined;
+  /** Makes space for the message, or counts it as lost and returns `false`. */
+  admit(message: MqttMessage): boolean;
+  /** Counts a message that cannot be stored, and whose publisher gets no ack. */
+  missed(cause: string): void;
+  /** Called when no entry is in flight any more. */
+  rewind(): void;
+}
+
 export interface Session {
   /** Names the session's subjects. It is the sequence of its first record, so it is never reused. */
   readonly id: number;
@@ -117,6 +132,8 @@ export interface Session {
   /** By packet identifier. */
   readonly receipts: Map<number, Receipt>;
   readonly queue: Queue;
+  /** Set for the session of a configured bridge. */
+  limit?: QueueLimit | undefined;
   /** `undefined` also for a connection that has yet to attach to this broker. */
   peer: Peer | undefined;
   /** Set while other connections wait to take the session over. */

@@ -5,7 +5,7 @@ import { type Millis, millisFromNanos } from "../../protocol/units.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { EndedQueues } from "./ended_queues.ts";
 import { Queue } from "./queue.ts";
-import { encodeRecord, Kind, type SessionRecord } from "./records.ts";
+import { type BridgeRecord, encodeRecord, Kind, type SessionRecord } from "./records.ts";
 import { RetainedFeed } from "./retained_feed.ts";
 import { newSession, type Peer, recordAt, type Session } from "./session.ts";
 import { type Admitted, SessionAdmission } from "./session_admission.ts";
@@ -53,6 +53,9 @@ export class Sessions {
     if (peer.isGone) return;
     this.#inherited.delete(peer.token);
     const present = this.all.get(request.clientId);
+    if (present?.record.bridge !== undefined) {
+      return peer.reply(request.number, [Reason.invalidClientId], "the client id is that of a bridge: use another");
+    }
     if (present?.record.closedAt === 0 && present.record.token === peer.token) {
       return this.#accept(peer, present, request.number);
     }
@@ -115,7 +118,39 @@ export class Sessions {
     return isSpent && expiry === 0 ? this.#end(session, this.#parts.log.mayDefer) : this.#doWhatIsDue(session);
   }
 
+  /** Creates or updates the session of a bridge. Its record never has a connection, and never expires. */
+  saveBridge(clientId: string, bridge: BridgeRecord): Session {
+    const { log, clock } = this.#parts;
+    const present = this.all.get(clientId);
+    if (present !== undefined && present.record.bridge === undefined) void this.remove(present);
+    const record = {
+      clientId,
+      node: "",
+      token: "",
+      expiry: NEVER_EXPIRES,
+      closedAt: this.#now,
+      isPresent: true,
+      sent: 0,
+    };
+    const session = this.all.get(clientId) ??
+      newSession(log.next, record, new Queue(this.#parts, log.next), record.closedAt - clock.now());
+    session.record.bridge = bridge;
+    this.all.set(clientId, session);
+    this.#admission.count(session);
+    this.#save(session);
+    return session;
+  }
+
+  /** A bridge has gained or lost its connection. */
+  bindBridge(session: Session, peer: Peer | undefined): void {
+    if (peer === undefined) this.#unbind(session);
+    else this.#accept(peer, session, undefined);
+  }
+
   refusalToRemove(session: Session): string | undefined {
+    if (session.limit !== undefined) {
+      return "it is the queue of a bridge: first remove that from the configuration, and reload";
+    }
     if (this.#parts.log.isWritable || !hasSharedMessages(session)) return undefined;
     return "the store has no space to move the session's messages to the other members of its shared subscriptions";
   }

@@ -56,6 +56,8 @@ export class Subscriptions implements Evictable {
   readonly #groupNumbers = new WeakMap<Set<Subscription>, number>();
   readonly #cache = new Map<string, readonly Node[]>();
   #cachedBytes = 0;
+  /** The subscriptions of bridges. */
+  #bridgeCount = 0;
   #memory: EvictableMemory | undefined;
 
   constructor(tap: Pick<AccountTap, "listen">, rights: Rights, memory?: EvictableMemory) {
@@ -75,7 +77,8 @@ export class Subscriptions implements Evictable {
       this.#groupNumbers.set(members, ++this.groupsBegun);
     }
     (node.groups?.get(group) ?? node.plain).add(subscription);
-    if (session.peer !== undefined) this.#countOnline(node, 1);
+    if (isOnline(session)) this.#countOnline(node, 1);
+    if (session.record.bridge !== undefined) this.#bridgeCount++;
     this.count++;
     if (group !== "") this.sharedCount++;
     this.bytes += ownMemoryOf(filter);
@@ -90,7 +93,8 @@ export class Subscriptions implements Evictable {
     const members = node.groups?.get(group) ?? node.plain;
     members.delete(subscription);
     if (members.size === 0) node.groups?.delete(group);
-    if (session.peer !== undefined) this.#countOnline(node, -1);
+    if (isOnline(session)) this.#countOnline(node, -1);
+    if (session.record.bridge !== undefined) this.#bridgeCount--;
     session.subscriptions.delete(filter);
     this.count--;
     if (group !== "") this.sharedCount--;
@@ -104,6 +108,7 @@ export class Subscriptions implements Evictable {
 
   /** Called when a session gains (1) or loses (-1) its peer. */
   countOnline(session: Session, by: 1 | -1): void {
+    if (session.record.bridge !== undefined) return;
     for (const { pattern } of session.subscriptions.values()) this.#countOnline(this.#nodeOf(pattern), by);
   }
 
@@ -134,6 +139,19 @@ export class Subscriptions implements Evictable {
       }
     }
     return recipients.every(isReachable) ? recipients : recipients.filter(isReachable);
+  }
+
+  /** Returns the bridges among {@link recipientsOf}. */
+  bridgesOf(message: MqttMessage, publisherId: string | undefined): Recipient[] {
+    const recipients: Recipient[] = [];
+    for (const { plain } of this.#bridgeCount === 0 ? [] : this.#match(message.subject)) {
+      for (const subscription of plain) {
+        const { session, session: { record } } = subscription;
+        const isNew = record.bridge !== undefined && !recipients.some((each) => each.session === session);
+        if (isNew && record.clientId !== publisherId) recipients.push(recipientOf(subscription, message));
+      }
+    }
+    return recipients;
   }
 
   /** Chooses another member of a shared subscription for a message that was queued for one that has left, or that may not read it. */
@@ -220,11 +238,17 @@ export function recipientOf(subscription: Subscription, message: MqttMessage): N
   return {
     session,
     group,
-    qos: Math.min(subscription.qos, message.qos) as Qos,
+    // A bridge queues every message.
+    qos: session.record.bridge === undefined ? Math.min(subscription.qos, message.qos) as Qos : subscription.qos,
     retain: retainAsPublished && message.retain,
     identifiers: identifier === 0 ? NO_IDENTIFIERS : [identifier],
     shared: group === "" ? "" : filter,
   };
+}
+
+/** A bridge takes the messages of NATS clients also while it has no connection. */
+function isOnline({ peer, record }: Session): boolean {
+  return peer !== undefined || record.bridge !== undefined;
 }
 
 function isReachable({ qos, session }: Recipient): boolean {

@@ -48,7 +48,7 @@ export async function upgradeToWebSocket(connection: Connection, options: WebSoc
 async function handshake(
   library: WebSocketLibrary,
   connection: Connection,
-  { host, path, compression, maxMessage }: WebSocketClientOptions,
+  { host, path, protocol, compression, maxMessage }: WebSocketClientOptions,
 ): Promise<PerMessageDeflate | undefined> {
   const key = randomBytes(16).toString("base64");
   const deflate = compression
@@ -57,6 +57,7 @@ async function handshake(
   const response = await exchangeHttpHeads(connection, [
     ...[`GET ${path} HTTP/1.1`, `Host: ${host}`, "Upgrade: websocket", "Connection: Upgrade"],
     ...[`Sec-WebSocket-Key: ${key}`, "Sec-WebSocket-Version: 13"],
+    ...protocol === undefined ? [] : [`Sec-WebSocket-Protocol: ${protocol}`],
     ...deflate ? [`Sec-WebSocket-Extensions: ${library.extension.format({ [DEFLATE]: deflate.offer() })}`] : [],
   ]);
   if (statusOf(response) !== 101) throw new Error(`the server replied ${JSON.stringify(response.firstLine)}`);

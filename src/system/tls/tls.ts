@@ -117,9 +117,10 @@ export async function secureAsClient(connection: Connection, options: TlsOptions
   }
 }
 
-function clientSocket(stream: Duplex, name: string, { certificate, key }: TlsOptions): tls.TLSSocket {
+function clientSocket(stream: Duplex, name: string, { certificate, key, alpn }: TlsOptions): tls.TLSSocket {
   const socket = tls.connect({
     socket: stream,
+    ...alpn !== undefined && { ALPNProtocols: [...alpn] },
     ...certificate !== undefined && key !== undefined && { cert: certificate, key },
     // With a list of its own, the runtime resumes no session, whose certificate might have been replaced.
     ca: [],

@@ -232,6 +232,11 @@ export const walkthroughs: readonly Walkthrough[] = [
     setUp: async () => requirePrograms("mosquitto_pub", "mosquitto_sub", "mosquitto_passwd"),
   },
   {
+    page: "docs/bridges.md",
+    sections: ["Try it"],
+    setUp: async () => requirePrograms("mosquitto_pub", "mosquitto_sub"),
+  },
+  {
     page: "docs/security.md",
     sections: ["TLS", "STAN permissions"],
     end: async (reader) => {

@@ -25,6 +25,14 @@ const SECOND = 1e9;
 const MB = 2 ** 20;
 const alert = "StreamingProblem";
 
+const BRIDGE = 'bridges { hub { url: "mqtt://10.1.0.2", client_id: gw, out: t, max_packet_size: 1KB } }';
+
+async function startRemote(site: MqttSite): Promise<SiteNode> {
+  const hub = await site.startApart("hub");
+  await site.sleep(20_000);
+  return hub;
+}
+
 const api = (site: MqttSite, name: string, body: object | string = "") => ask(site.leader!, `$JS.API.${name}`, body);
 const setStream = (site: MqttSite, config: object, verb = "CREATE") =>
   api(site, `STREAM.${verb}.S`, { name: "S", subjects: ["s.*"], ...config });
@@ -302,6 +310,54 @@ export const FINDING_CASES: Record<FindingCode, FindingCase> = {
       await device.disconnect();
       for (let i = 0; i < 2; i++) yield void await sender.publish("t", "x");
       yield void await admin(site.leader!, "session.rm", { client: "a b" });
+    },
+  },
+  bridge_disconnected: {
+    mqtt: BRIDGE,
+    alert: "StreamingBridgeDown",
+    remedy: /"url" of the bridge/,
+    async *run(site) {
+      const hub = await startRemote(site);
+      yield undefined;
+      yield void hub.kill();
+      hub.start();
+      yield void await site.sleep(20_000);
+    },
+  },
+  bridge_blocked: {
+    mqtt: BRIDGE,
+    alert: "StreamingBridgeBlocked",
+    remedy: /add "t" to "skip"/,
+    async *run(site) {
+      const [hub, device] = [await startRemote(site), await site.connect("device")];
+      const limit = (verb: string, max_msg_size: number) =>
+        ask(hub, `$JS.API.STREAM.${verb}.S`, { name: "S", subjects: ["t"], max_msg_size });
+      await limit("CREATE", 200);
+      for (const size of [1, 300]) yield void await device.publish("t", "x".repeat(size));
+      await limit("UPDATE", -1);
+      yield void await site.sleep(40_000);
+    },
+  },
+  bridge_dropping: {
+    mqtt: BRIDGE,
+    alert: "StreamingBridgeDropsMessages",
+    remedy: /Publish smaller messages/,
+    async *run(site) {
+      await startRemote(site);
+      const device = await site.connect("device");
+      for (const size of [900, 2_000]) yield void await device.publish("t", "x".repeat(size));
+      yield void await site.sleep(900_000);
+    },
+  },
+  bridge_removed: {
+    alert,
+    remedy: /session rm '\$bridge\/hub'"/,
+    async *run(site) {
+      yield undefined;
+      await site.leader!.reload({ mqtt: BRIDGE });
+      await (await site.connect("device")).publish("t", "x");
+      yield void await site.leader!.reload({ mqtt: "" });
+      yield void await admin(site.leader!, "session.rm", { client: "$bridge/hub" });
     },
   },
   limit_near: {

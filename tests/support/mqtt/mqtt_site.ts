@@ -17,9 +17,11 @@ import { SeededRandom } from "../seeded_random.ts";
 import { SocketNet, SocketProcess } from "../virtual/socket_net.ts";
 import { ProcessClock, VirtualClock } from "../virtual/virtual_clock.ts";
 import { loadReports } from "../../../src/server/mod.ts";
+import { loadBridges } from "../../../src/server/mqtt/mod.ts";
 import "../virtual/preloaded.ts";
 
 await loadReports();
+await loadBridges();
 
 /** In virtual time. Only a script that hangs reaches it. */
 const SCRIPT_TIMEOUT: Millis = 900_000;
@@ -44,6 +46,12 @@ export interface SiteOptions {
   readonly memory?: number;
   /** What each process takes of it. */
   readonly ownMemory?: number;
+}
+
+/** The nodes of one cluster, or one standalone server. */
+export interface NodeGroup {
+  readonly nodes: readonly SiteNode[];
+  readonly options: SiteOptions;
 }
 
 export class MqttSite {
@@ -120,6 +128,22 @@ export class MqttSite {
     return node;
   }
 
+  /** Adds a second cluster or server, which is not started. */
+  addGroup(names: readonly string[], options: SiteOptions): NodeGroup {
+    const group = { options, nodes: names.map((name, i) => new SiteNode(this, name, this.#all.length + i)) };
+    for (const node of group.nodes) node.group = group;
+    this.#others.push(...group.nodes);
+    return group;
+  }
+
+  /** Starts a further, standalone server that shares no settings with the site. */
+  async startApart(name: string, options: SiteOptions = {}): Promise<SiteNode> {
+    const node = this.addGroup([name], options).nodes[0]!;
+    node.start();
+    await this.until(() => node.leads);
+    return node;
+  }
+
   get #all(): readonly SiteNode[] {
     return this.#others.length === 0 ? this.nodes : [...this.nodes, ...this.#others];
   }
@@ -154,6 +178,8 @@ export class MqttSite {
 export class SiteNode {
   /** What the next process runs, if not the current sources. */
   program: Program | undefined;
+  /** Set if it is not one of the site's own nodes. */
+  group: NodeGroup | undefined;
   files = new MemoryFiles();
   log = new RecordingLog();
   clock: ProcessClock;
@@ -307,8 +333,8 @@ export class SiteNode {
   }
 
   #options(flags: string[] = []): Options {
-    const { nodes, options: { mqtt = "", streaming = "" } } = this.site;
-    const config = this.ownConfig ?? this.site.options.config ?? "";
+    const { nodes, options: { mqtt = "", streaming = "", config: shared = "" } } = this.group ?? this.site;
+    const config = this.ownConfig ?? shared;
     const others = this.ownConfig === undefined ? nodes.filter((node) => node !== this) : [];
     const cluster = others.length === 0 ? "" : `
       cluster { name: site, listen: "${this.host}:6222", routes: [${

@@ -39,7 +39,8 @@ function filesOf({ tls, cluster, webSocket, leafNodes, mqtt, operators }: NatsOp
     "account resolvers": operators.resolverTls,
   };
   const remotes = leafNodes.remotes.filter(({ disabled }) => !disabled).map(({ tls }) => ["hubs", tls] as const);
-  return [...Object.entries(blocks), ...remotes].flatMap(([who, block]) => {
+  const bridges = mqtt?.bridges?.map(({ tls }) => ["remote brokers", tls] as const) ?? [];
+  return [...Object.entries(blocks), ...remotes, ...bridges].flatMap(([who, block]) => {
     const { certFile = "", caFile = "", otherCerts = [] } = (block ?? {}) as Partial<NonNullable<NatsOptions["tls"]>>;
     const paths = [certFile, ...otherCerts.map((pair) => pair.certFile)];
     return [

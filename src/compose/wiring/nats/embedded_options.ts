@@ -1,6 +1,20 @@
 /** Translates the NATS configuration into the embedded server's options, and reads the files that it names. */
-import { isNatsOnly, natsLimitsOf, type NatsOptions, type NatsTlsOptions, type Options } from "../../../config/mod.ts";
-import type { AccountOptions, EmbeddedNatsOptions, RouteTlsOptions, TlsRules } from "../../../nats/embedded/mod.ts";
+import {
+  accountOfBridge,
+  hasBroker,
+  isNatsOnly,
+  natsLimitsOf,
+  type NatsOptions,
+  type NatsTlsOptions,
+  type Options,
+} from "../../../config/mod.ts";
+import type {
+  AccountOptions,
+  EmbeddedNatsOptions,
+  LeafRemoteOptions,
+  RouteTlsOptions,
+  TlsRules,
+} from "../../../nats/embedded/mod.ts";
 import type { TlsOptions } from "../../../ports/network.ts";
 import { adminSubject } from "../../../protocol/administration.ts";
 import { bufferSizes, fittingPending } from "../../../protocol/buffer_sizes.ts";
@@ -163,8 +177,8 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
 }
 
 function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system: System): EmbeddedNatsOptions["mqtt"] {
-  if (nats.mqtt === undefined || nats.mqtt.port === 0) return undefined;
-  const { port, tls, tlsListen, passwords: _, ...settings } = nats.mqtt;
+  if (nats.mqtt === undefined || !hasBroker(nats)) return undefined;
+  const { port, tls, tlsListen, bridges = [], passwords: _, ...settings } = nats.mqtt;
   const secured = clientTlsOf(tls, false, system);
   const tlsPort = tlsListen &&
     { ...tlsListen, port: portOf(tlsListen.port), authorization: loginsOf(nats, "MQTT_TLS") };
@@ -173,10 +187,23 @@ function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system
   return {
     ...{ ...settings, port: portOf(port), group: clusterId },
     ...given({ tls: secured, tlsPort, node: node || undefined }),
+    ...port === 0 && { hasNoPort: true },
+    bridges: bridges.map(({ tls, alpn, proxy, ...bridge }) => ({
+      ...{ ...bridge, account: accountOfBridge(nats, bridge) },
+      ...given({ tls: tls && { ...routeTlsOf(tls, system), ...given({ alpn }) }, proxy: proxyOf(proxy) }),
+    })),
     maxSessionExpiry: Math.ceil(settings.inactiveThreshold / SECOND),
     authorization: loginsOf(nats, "MQTT"),
     webSocketAuthorization: withAuthorities(loginsOf(nats, "MQTT_WS"), secured),
   };
+}
+
+export function proxyOf(proxy: NatsOptions["leafNodes"]["remotes"][number]["proxy"]): LeafRemoteOptions["proxy"] {
+  if (proxy === undefined || proxy.url === "") return undefined;
+  const { url, username, password, timeout } = proxy;
+  const { hostname, port } = new URL(url);
+  const address = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 80 };
+  return { ...address, username, password, ...given({ timeout: timeout || undefined }) };
 }
 
 /** Returns the intervals at which failed connection attempts are logged. */

@@ -3,7 +3,7 @@ import type { NatsOptions } from "../../../config/mod.ts";
 import type { LeafNodeOptions, LeafPortOptions, LeafRemoteOptions } from "../../../nats/embedded/mod.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { System } from "../../registry.ts";
-import { clientTlsOf, portOf, reportsOf, routeTlsOf } from "./embedded_options.ts";
+import { clientTlsOf, portOf, proxyOf, reportsOf, routeTlsOf } from "./embedded_options.ts";
 import { given } from "../given.ts";
 import { hasOwnLeafUsers, loginsOf, withAuthorities } from "./port_logins.ts";
 import { optionalTextFile } from "../texts.ts";
@@ -43,14 +43,6 @@ function leafPortOf(nats: NatsOptions, system: System): LeafPortOptions {
   };
 }
 
-function proxyOf({ proxy }: NatsOptions["leafNodes"]["remotes"][number]): LeafRemoteOptions["proxy"] {
-  if (proxy === undefined || proxy.url === "") return undefined;
-  const { url, username, password, timeout } = proxy;
-  const { hostname, port } = new URL(url);
-  const address = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 80 };
-  return { ...address, username, password, ...given({ timeout: timeout || undefined }) };
-}
-
 async function remoteOf(
   remote: NatsOptions["leafNodes"]["remotes"][number],
   system: System,
@@ -62,7 +54,7 @@ async function remoteOf(
       account: account || undefined,
       tls: tls && { ...routeTlsOf(tls, system), handshakeFirst: tls.handshakeFirst === true },
       ...{ compression: remote.compression, webSocketCompression: remote.webSocketCompression },
-      ...{ proxy: proxyOf(remote), firstInfoTimeout: remote.firstInfoTimeout || undefined },
+      ...{ proxy: proxyOf(remote.proxy), firstInfoTimeout: remote.firstInfoTimeout || undefined },
       ...{ isIsolated: remote.isolate, wantsIsolation: remote.requestsIsolation },
       ignoresDiscoveredServers: remote.ignoresDiscoveredServers,
       login: await loginOf(remote, system),

@@ -50,7 +50,7 @@ export function announceNats(
     }
   }
   for (const url of [mqtt?.url, mqtt?.tlsUrl]) {
-    if (url !== undefined) log.notice(`Listening for MQTT clients on ${url}`);
+    if (url) log.notice(`Listening for MQTT clients on ${url}`);
   }
   log.notice(`Listening for client connections on ${hostPort(options.host, address.port)}`);
   if (options.tls !== undefined) log.notice("TLS required for client connections");

@@ -19,6 +19,7 @@ export function ineffectiveNats(nats: NatsOptions): string[] {
     ...ofTls("cluster.tls", cluster.tls),
     ...ofTls("websocket.tls", webSocket.tls),
     ...ofTls("mqtt.tls", nats.mqtt?.tls),
+    ...(nats.mqtt?.bridges ?? []).flatMap((bridge) => ofTls("mqtt.bridges.tls", bridge.tls)),
     ...ofTls("leafnodes.tls", leafNodes.tls),
     ...leafNodes.remotes.flatMap((remote) => ofTls("leafnodes.remotes.tls", remote.tls)),
   ];

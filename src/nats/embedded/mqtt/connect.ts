@@ -33,7 +33,7 @@ export function sessionExpiryOf(wanted: number, { maxSessionExpiry }: MqttOption
 }
 
 /** `max_payload` applies to a message with its headers. */
-function packetSizeOf(maxPayload: number): number {
+export function packetSizeOf(maxPayload: number): number {
   return Math.min(PACKET_MAX, Math.max(1, maxPayload - HEADER_ALLOWANCE, Math.floor(maxPayload / 2)));
 }
 

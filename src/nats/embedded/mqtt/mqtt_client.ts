@@ -179,7 +179,8 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       window: Math.min(packet.receiveMaximum, port.options.maxAckPending),
       windowBytes: Math.min(WINDOW_BYTES, this.server.limits.maxPending / 4),
       pacedBytes: pacedBytesOf(this),
-      takesRefusals: version === 5,
+      takesRefusals: version === 5 && packet.keepsOrder !== true,
+      isBridge: packet.keepsOrder,
     });
     const terms = { version, isBridge, maxPacketSize, topicAliasMaximum, takesReasonStrings };
     const shared = { client: this, terms, requests, port };

@@ -2,11 +2,14 @@
 import { type Cancel, sleep } from "../../../ports/clock.ts";
 import type { AccountTap, MqttHost, NatsPublishHandler, NodeListener } from "../../../ports/mqtt.ts";
 import type { SessionRights } from "../../../ports/mqtt_rights.ts";
-import type { Address, Connection, Listener } from "../../../ports/network.ts";
+import type { Dialing } from "../../../ports/mqtt_bridges.ts";
+import { type Address, type Connection, type Listener, NetworkFailed } from "../../../ports/network.ts";
+import type { Random } from "../../../ports/random.ts";
+import type { BridgeUrl } from "../../../protocol/bridge_settings.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import { required } from "../../../protocol/assert.ts";
 import { MQTT_ACCOUNT } from "../../../protocol/mqtt_names.ts";
-import type { MqttMessage } from "../../../protocol/mqtt/mod.ts";
+import type { Content, MqttMessage } from "../../../protocol/mqtt/mod.ts";
 import { isUserJwt } from "../../../protocol/accounts/nats_jwt.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { type AcceptingServer, ClientAcceptor } from "../listeners/client_acceptor.ts";
@@ -14,9 +17,12 @@ import type { Client } from "../clients/mod.ts";
 import { ConnectionRate } from "../listeners/connection_rate.ts";
 import type { Account } from "../delivery/mod.ts";
 import { clientLimitOf, type EmbeddedNatsOptions, limitsOf } from "../embedded_nats_options.ts";
-import type { MqttOptions } from "../mqtt_options.ts";
+import type { BridgeOptions, MqttOptions } from "../mqtt_options.ts";
 import type { Authenticator, ConnectionType, Credentials } from "../security/mod.ts";
 import { secure } from "../listeners/tls_handshake.ts";
+import { dialBridge } from "./bridge_dial.ts";
+import { packetSizeOf } from "./connect.ts";
+import { admitMessage } from "./rights.ts";
 import { BrokerLinks } from "./broker_links.ts";
 import { ConnectQueue } from "./connect_queue.ts";
 import { Logins } from "./logins.ts";
@@ -37,6 +43,7 @@ const FAREWELL_POLL_INTERVAL: Millis = 5;
 
 /** This many connections beyond the limit wait for their CONNECT, so that CONNACK can tell the reason. */
 const SURPLUS_MAX = 16;
+const NO_BRIDGES: readonly BridgeOptions[] = [];
 
 export interface MqttPortDependencies {
   readonly server: AcceptingServer & { readonly serverId: string; uniqueId(): string };
@@ -99,8 +106,37 @@ export class MqttPort implements MqttHost, ClientPort {
     return this.acceptor.address;
   }
 
-  /** For example `mqtt://127.0.0.1:1883`. */
+  get bridges(): readonly BridgeOptions[] {
+    return this.options.bridges ?? NO_BRIDGES;
+  }
+
+  get random(): Random {
+    return this.#deps.server.random;
+  }
+
+  get maxPacketSize(): number {
+    return packetSizeOf(this.#deps.server.limits.maxPayload);
+  }
+
+  dial(bridge: string, url: BridgeUrl): Dialing {
+    const options = this.bridges.find(({ name }) => name === bridge);
+    // A reload has changed the bridge, and the broker has yet to notice.
+    const isCurrent = options?.urls.some((each) => JSON.stringify(each) === JSON.stringify(url)) === true;
+    if (isCurrent) return dialBridge(this.#deps.server, options, url);
+    return { abort: () => {}, connection: Promise.reject(new NetworkFailed("ECLOSED", "its settings have changed")) };
+  }
+
+  admit(account: string, content: Content): MqttMessage | string {
+    const { server } = this.#deps;
+    const name = this.names.ofTopic(content.topic);
+    const user = { permissions: undefined, account: this.#deps.account(account), limits: server.limits, server };
+    const message = name && admitMessage(user, this.names, name, content);
+    return message === undefined ? "its topic is invalid" : "reason" in message ? message.text : message;
+  }
+
+  /** For example `mqtt://127.0.0.1:1883`; empty without a port. */
   get url(): string {
+    if (this.options.hasNoPort === true) return "";
     const isPlain = this.options.tls === undefined || this.#tlsAcceptor !== undefined;
     return `${isPlain ? "mqtt" : "mqtts"}://${hostPort(this.address.host, this.address.port)}`;
   }

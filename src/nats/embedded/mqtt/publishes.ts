@@ -45,8 +45,8 @@ export class Publishes {
     const isDuplicate = packet.isDuplicate || undefined;
     requests.request(
       { kind: "publish", id, message, isDuplicate },
-      ({ reasons: [reason = Reason.success], text = "" }) => {
-        if (isFailure(reason) && !this.#canTell(reason)) client.disconnect({ reason, text });
+      ({ reasons: [reason = Reason.success], text = "", isFinal = false }) => {
+        if (isFailure(reason) && (isFinal || !this.#canTell(reason))) client.disconnect({ reason, text });
         else this.#acknowledge(qos, id, reason, text);
       },
     );

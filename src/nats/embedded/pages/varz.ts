@@ -120,7 +120,7 @@ function remoteView({ account = "$G", urls, tls, denyExports = [], denyImports =
 
 function mqttView(server: ShownServer) {
   const { options: { mqtt: options }, mqtt } = server;
-  if (options === undefined || mqtt === undefined) return {};
+  if (options === undefined || mqtt === undefined || options.hasNoPort === true) return {};
   const { host, authorization: { noAuthUser, timeout }, tls, ackWait, maxAckPending } = options;
   return {
     ...{ host, port: mqtt.address.port },

@@ -7,6 +7,11 @@ const noted = (text, note, level) => ({ text, note, level });
 const joined = (...parts) => parts.filter(Boolean).join(" · ");
 const listed = (items, more) => items.join(", ") + (more > 0 ? ` and ${count(more)} more` : "");
 
+function bridgeState({ state, error, obstacles }) {
+  if (state !== "connected") return noted(state, error ?? "", "warning");
+  return obstacles.length === 0 ? noted(state, "", "ok") : noted("blocked", obstacles.join(" "), "warning");
+}
+
 const STATE_NAMES = new Map([["unasked", "no requests"], ["full", "in-flight limit"], [
   "redelivery_due",
   "redelivering",
@@ -210,6 +215,20 @@ export const COLUMNS = {
     ["Subscriptions", "subscriptions", (row) => count(row.subs_count)],
     ["Queued", "queued", (row) => noted(count(row.queued), row.queued === 0 ? "" : size(row.queued_bytes))],
     ["Missed", "missed", (row) => count(row.missed)],
+  ],
+  bridges: [
+    [
+      "Bridge",
+      "name",
+      (row) => noted(row.name, joined(row.remote, row.account !== "$G" && `account ${row.account}`)),
+      "name",
+    ],
+    ["State", "", bridgeState, "wide"],
+    ["Backlog", "", (row) => noted(count(row.backlog), row.queued_bytes === 0 ? "" : size(row.queued_bytes))],
+    ["Oldest", "", (row) => row.backlog === 0 ? "" : duration(row.oldest_seconds * 1e9)],
+    ["Sent", "", (row) => count(row.sent)],
+    ["Received", "", (row) => count(row.received)],
+    ["Dropped", "", (row) => count(row.dropped)],
   ],
   retained: [["Account", "name", (row) => row.account, "name"], ["Retained messages", "", (row) => count(row.msgs)]],
   channels: [

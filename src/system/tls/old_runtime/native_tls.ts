@@ -16,6 +16,7 @@ export async function secureNatively(connection: Connection, options: TlsOptions
   try {
     const stream = await Deno.startTls(connection.native as Deno.TcpConn, {
       hostname,
+      ...options.alpn !== undefined && { alpnProtocols: [...options.alpn] },
       ...(options.authorities === undefined ? {} : { caCerts: nativeAuthorities(options.authorities, hostname) }),
     });
     owner = new TcpConnection(stream, { version: "", cipher: "" });
