@@ -70,7 +70,8 @@ export class RaftDirectory {
     }
     this.budget = diskBudget(this.space()?.size || undefined);
     this.#options = { ...options, segmentBytes: Math.min(options.segmentBytes, this.budget.logSegment) };
-    this.reserve = new Reserve(files, `${this.path}/reserve`, Math.min(options.reserveBytes, this.budget.voteReserve));
+    const reserveBytes = Math.min(options.reserveBytes, this.budget.voteReserve);
+    this.reserve = new Reserve(files, random, `${this.path}/reserve`, reserveBytes);
     const inheritance = this.#predecessor === undefined ? undefined : "open";
     this.#member = known ?? { ...newMember(options.clusterId, drawn, fresh.next()), inheritance };
     try {

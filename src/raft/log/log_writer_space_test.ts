@@ -6,6 +6,7 @@ import { FileFailed } from "../../ports/files.ts";
 import type { Ready } from "../core/mod.ts";
 import { HardStateFile } from "./hard_state.ts";
 import { LogWriter } from "./log_writer.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { Reserve } from "./reserve.ts";
 import { Wal } from "./wal.ts";
 
@@ -15,7 +16,10 @@ const entries = (index: number) => ({ entries: [{ kind: "no-op", index, term: 1 
 function setUp(sync = true) {
   const [{ files }, clock, events] = [new Place(), new VirtualClock(), [] as string[]];
   const wal = new Wal(files, "/raft/log", { identity: new Uint8Array(16) });
-  const [vote, reserve] = [new HardStateFile(files, "/raft/vote"), new Reserve(files, "/raft/reserve", 1000)];
+  const [vote, reserve] = [
+    new HardStateFile(files, "/raft/vote"),
+    new Reserve(files, new SeededRandom(1), "/raft/reserve", 1000),
+  ];
   reserve.grow();
   const state = { ticket: 0, freeSpace: () => false };
   const writer = new LogWriter(wal, vote, clock, sync, {
@@ -119,8 +123,8 @@ Deno.test("an abandoned writer does not report the fsync that was running", asyn
 Deno.test("the reserve and the vote leave no file open, and a reserve of the right size is kept", () => {
   const place = new Place();
   const [{ files }, open] = [place, place.watchOpen()];
-  new Reserve(files, "/reserve", 1000).grow();
-  assert.equal(new Reserve(files, "/reserve", 1000).isWhole, true);
+  new Reserve(files, new SeededRandom(1), "/reserve", 1000).grow();
+  assert.equal(new Reserve(files, new SeededRandom(1), "/reserve", 1000).isWhole, true);
   new HardStateFile(files, "/vote").close();
   for (const at of [0, 4096]) files.rot("/vote", at);
   assert.throws(() => new HardStateFile(files, "/vote"), /both copies/);

@@ -3,52 +3,40 @@
  * record can still be written. It is written incrementally, so that it does not delay the start.
  */
 import { FileFailed, type Files } from "../../ports/files.ts";
+import type { Random } from "../../ports/random.ts";
+import { ReserveFile } from "../../ports/reserve_file.ts";
 
 export const RESERVE_BYTES = 16 * 1024 * 1024;
-/** The file grows in steps of this size, through small writes. */
-const PIECE_BYTES = 2 * 1024 * 1024, WRITE_BYTES = 128 * 1024;
+/** The file grows in steps of this size. */
+const PIECE_BYTES = 2 * 1024 * 1024;
+/** Releases up to 1.7.0 fill the file with this byte, which takes no space on a disk that compresses. */
+const OLD_FILLING = 0xa5;
 
 export class Reserve {
   /** Releases other space once this reserve is spent. Returns whether there was any. */
   fallback: ((failure: FileFailed) => boolean) | undefined;
   readonly #files: Files;
-  readonly #path: string;
+  readonly #file: ReserveFile;
   readonly #size: number;
-  #held = 0;
-  #isThere: boolean;
 
   /** A `size` of 0 disables the reserve. */
-  constructor(files: Files, path: string, size: number) {
+  constructor(files: Files, random: Random, path: string, size: number) {
     this.#files = files;
-    this.#path = path;
+    this.#file = new ReserveFile(path, { files, random });
     this.#size = size;
-    this.#isThere = files.exists(path);
-    if (this.#isThere) this.#held = this.#present();
-    if (this.#isThere && (size === 0 || this.#held > size)) this.#held = this.#giveUp();
+    this.#file.examine();
+    if (this.#file.bytes > size || this.#file.bytes === 0 || this.#isCompressible()) this.spend();
   }
 
   /** Whether the file has its full size. */
   get isWhole(): boolean {
-    return this.#held >= this.#size;
+    return this.#file.bytes >= this.#size;
   }
 
   /** Grows the file by one step, or releases it if the disk is full. Returns whether it has its full size. */
   grow(): boolean {
-    if (this.isWhole) return true;
-    const end = Math.min(this.#size, this.#held + PIECE_BYTES);
-    const bytes = new Uint8Array(WRITE_BYTES).fill(0xa5);
     try {
-      const file = this.#files.open(this.#path, { mode: "create" });
-      this.#isThere = true;
-      try {
-        while (this.#held < end) {
-          const part = bytes.subarray(0, end - this.#held);
-          file.writeAt(part, this.#held);
-          this.#held += part.length;
-        }
-      } finally {
-        file.close();
-      }
+      this.#file.add(Math.min(PIECE_BYTES, this.#size - this.#file.bytes));
     } catch (error) {
       if (!(error instanceof FileFailed)) throw error;
       this.spend();
@@ -58,9 +46,13 @@ export class Reserve {
 
   /** Releases the space. Returns whether there was any. */
   spend(): boolean {
-    if (!this.#isThere) return false;
-    const had = this.#held > 0;
-    this.#held = this.#giveUp();
+    const had = this.#file.bytes > 0;
+    try {
+      if (this.#files.exists(this.#file.path)) this.#file.remove();
+    } catch (error) {
+      if (!(error instanceof FileFailed)) throw error;
+    }
+    this.#file.bytes = 0;
     return had;
   }
 
@@ -75,22 +67,13 @@ export class Reserve {
     }
   }
 
-  #present(): number {
-    const file = this.#files.open(this.#path, { mode: "read" });
+  #isCompressible(): boolean {
+    const [file, head] = [this.#files.open(this.#file.path, { mode: "read" }), new Uint8Array(16)];
     try {
-      return file.size();
+      file.readAt(head, 0);
+      return head.every((byte) => byte === OLD_FILLING);
     } finally {
       file.close();
     }
-  }
-
-  #giveUp(): number {
-    try {
-      this.#files.remove(this.#path);
-      this.#isThere = false;
-    } catch (error) {
-      if (!(error instanceof FileFailed)) throw error;
-    }
-    return 0;
   }
 }

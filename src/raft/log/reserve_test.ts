@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
+import { deflateSync } from "node:zlib";
 import { MemoryFiles } from "../../../tests/support/virtual/memory_files.ts";
 import { TestCluster } from "../../../tests/support/raft/raft_cluster.ts";
 import { FileFailed } from "../../ports/files.ts";
+import { SeededRandom } from "../../../tests/support/seeded_random.ts";
 import { Reserve } from "./reserve.ts";
 
 Deno.test("the reserve grows in steps, survives a restart, and releases its space", () => {
   const files = new MemoryFiles();
-  const reserve = new Reserve(files, "/reserve", 3 * 1024 * 1024);
+  const reserve = new Reserve(files, new SeededRandom(1), "/reserve", 3 * 1024 * 1024);
   assert.deepEqual([reserve.isWhole, reserve.grow(), reserve.grow(), reserve.isWhole], [false, false, true, true]);
-  assert.ok(new Reserve(files.afterKill(), "/reserve", 3 * 1024 * 1024).isWhole);
+  assert.ok(new Reserve(files.afterKill(), new SeededRandom(1), "/reserve", 3 * 1024 * 1024).isWhole);
   assert.deepEqual([reserve.spend(), reserve.spend(), reserve.isWhole, files.exists("/reserve")], [
     true,
     false,
@@ -18,12 +20,21 @@ Deno.test("the reserve grows in steps, survives a restart, and releases its spac
   files.capacity = 1024;
   assert.equal(reserve.grow(), false);
   assert.equal(files.exists("/reserve"), false);
-  new Reserve(files, "/reserve", 0);
+  new Reserve(files, new SeededRandom(1), "/reserve", 0);
+});
+
+Deno.test("the reserve cannot be compressed, and replaces one of an earlier release that can", () => {
+  const files = new MemoryFiles(), bytes = new Uint8Array(128 * 1024).fill(0xa5);
+  files.open("/reserve", { mode: "create" }).writeAt(bytes, 0);
+  const reserve = new Reserve(files, new SeededRandom(1), "/reserve", bytes.length);
+  assert.deepEqual([reserve.isWhole, reserve.grow()], [false, true]);
+  files.open("/reserve", { mode: "read" }).readAt(bytes, 0);
+  assert.ok(deflateSync(bytes).length >= bytes.length);
 });
 
 Deno.test("an essential write is retried once with the reserve's space", () => {
   const files = new MemoryFiles();
-  const reserve = new Reserve(files, "/reserve", 1024);
+  const reserve = new Reserve(files, new SeededRandom(1), "/reserve", 1024);
   reserve.grow();
   let tries = 0;
   const full = () => {
