@@ -147,7 +147,10 @@ class FileStore implements Store {
     this.#needLock();
     if (this.#marked) return;
     const { ports: { files, log }, options } = this.#context;
-    if (!this.#isSurveyed) this.reserve?.open();
+    if (!this.#isSurveyed) {
+      this.#guard(() => this.#record.checkFormat());
+      this.reserve?.open();
+    }
     await this.#replayLog();
     this.#guard(() => finishDeletions(files, options.directory));
     if (this.#isSurveyed) return;

@@ -5,6 +5,8 @@
 import { type Corruption, StoreFailed } from "../../ports/store.ts";
 import { ServerInfo } from "../../protocol/messages/stored_records.ts";
 import { Malformed } from "../../protocol/bytes/varint.ts";
+import { refusalOfFormat } from "../../protocol/store_format.ts";
+import { scanRecords } from "./inspect.ts";
 import { corruptionText, openOrCreate, recoveryFailure } from "./recovery/mod.ts";
 import { type FileContext, join } from "./context.ts";
 import type { FileHandle } from "./disk/mod.ts";
@@ -46,6 +48,17 @@ export class ServerRecord {
       this.#isUnreadable = error.code === "corrupt";
       return { info: undefined, corruption: this.#corruptionOf(error) };
     }
+  }
+
+  /** Throws StoreFailed if a newer release has changed the store. {@link read} reports every other problem. */
+  checkFormat(): void {
+    const { ports: { files }, options: { directory }, checksum } = this.#context;
+    if (!files.exists(this.#handle.path)) return;
+    let refusal: string | undefined;
+    scanRecords({ files, directory, checksum, onCorruption() {} }, this.#handle.path, false, (_type, ...record) => {
+      refusal ??= refusalOfFormat(...record);
+    });
+    if (refusal !== undefined) throw new StoreFailed("refused", `store directory "${directory}": ${refusal}`);
   }
 
   /** Whether its checksum is wrong while that of `clients.dat` is right, which rules out a different polynomial. */

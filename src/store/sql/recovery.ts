@@ -1,4 +1,5 @@
 /** Recovers the store from the database, including rows that the Go server writes but would itself misread. */
+import { refusalOfFormat } from "../../protocol/store_format.ts";
 import type { ExpiredUpTo } from "../../protocol/elapsed_time.ts";
 import { bytesOf, type DatabaseRow } from "../../ports/database.ts";
 import { type ChannelLimits, StoreFailed } from "../../ports/store.ts";
@@ -28,6 +29,8 @@ export async function recoverServer(context: SqlContext): Promise<ServerInfo | u
   if (Number(version) !== 1) {
     throw new StoreFailed("corrupt", `sql: unsupported version: ${version} (supports [1..1])`);
   }
+  const refusal = decode("ServerInfo", () => refusalOfFormat(bytesOf(record)));
+  if (refusal !== undefined) throw new StoreFailed("refused", `sql: ${refusal}`);
   const info = decode("ServerInfo", () => ServerInfo.decode(bytesOf(record)));
   if (info.clusterId === id) return info;
   throw new StoreFailed("corrupt", `sql: id "${id}" in column does not match cluster ID in data "${info.clusterId}"`);
