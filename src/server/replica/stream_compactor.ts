@@ -1,10 +1,11 @@
 /**
  * Decides when a stream's store is compacted. One stream is compacted at a time, on every node by itself. While the disk is
- * almost full, few dead bytes suffice, and the evicted messages of STAN channels count too.
+ * almost full, few dead bytes suffice, and the evicted messages of STAN channels count too. Few also suffice in a stream
+ * that has stayed empty, because the slack of many such streams adds up.
  */
 import type { ClusterClock } from "../../ports/clock.ts";
 import type { MessageLog } from "../../ports/store.ts";
-import { nanosFromMillis, type Sequence } from "../../protocol/units.ts";
+import { type Millis, nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import { Agenda, type Machine, type StreamChannel } from "../../streaming/mod.ts";
 import type { Outbound } from "./outbound.ts";
 import type { Recorder } from "./recorder.ts";
@@ -17,6 +18,8 @@ const SLACK_AT_REST = 4 * MIB;
 const SLACK_UNDER_LOAD = 64 * MIB;
 /** The dead bytes that a store may have on a disk that is almost full: this many, or this share of it. */
 const SLACK_WHEN_LOW = 4 * 1024, SHARE_WHEN_LOW = 1 / 64;
+/** A stream that is empty for this long counts as unused. A queue that is in use would be rewritten after each message. */
+const UNUSED_AFTER: Millis = 60_000;
 /** A store that has grown by this much since the last call is under load. */
 const LOAD_MIN = MIB;
 /** After a compaction that freed nothing, for example on a full disk, this many seconds pass before the next one. */
@@ -40,6 +43,8 @@ interface History {
   residue: number;
   /** The number of calls that must pass before the next compaction. */
   delay: number;
+  /** When the stream was first found empty with this last sequence. */
+  empty?: { readonly last: Sequence; readonly since: Millis };
 }
 
 export class StreamCompactor {
@@ -116,7 +121,7 @@ export class StreamCompactor {
     const { contents, ids, config } = channel.stream;
     const messages = recorder.channels.get(channel.name)?.messages;
     const footprint = messages?.footprint ?? 0;
-    const least = this.#isLow ? SLACK_WHEN_LOW : SLACK_AT_REST;
+    const least = this.#isLow || contents.size === 0 ? SLACK_WHEN_LOW : SLACK_AT_REST;
     if (messages === undefined || footprint < least || !contents.isComplete) return false;
     const history = this.#histories.get(messages) ?? { footprint, residue: 0, delay: 0 };
     this.#histories.set(messages, history);
@@ -124,8 +129,12 @@ export class StreamCompactor {
     const dead = deadBytes(channel, messages);
     history.footprint = footprint;
     history.residue = Math.min(history.residue, dead);
+    const hasLeftovers = contents.size === 0 && dead - history.residue > SLACK_WHEN_LOW;
+    if (hasLeftovers && history.empty?.last !== channel.last) {
+      history.empty = { last: channel.last, since: clock.now() };
+    }
     // Time alone can make it due.
-    if (history.delay > 0 || dead - history.residue > contents.bytes / 2 + SLACK_AT_REST) {
+    if (hasLeftovers || history.delay > 0 || dead - history.residue > contents.bytes / 2 + SLACK_AT_REST) {
       this.#agenda.again(channel.name);
     }
     if (history.delay-- > 0) return false;
@@ -133,6 +142,7 @@ export class StreamCompactor {
     // A standalone server recovers message ids from the stored messages, including the dead ones.
     const hasIds = !machine.isClustered &&
       clock.agesIn(channel).of(ids.newest.sequence, nanosFromMillis(ids.newestTime)) < config.duplicate_window;
+    if (hasLeftovers && !hasIds && clock.now() - (history.empty?.since ?? Infinity) >= UNUSED_AFTER) return true;
     return dead - history.residue > contents.bytes / 2 + (isUnderLoad || hasIds ? SLACK_UNDER_LOAD : SLACK_AT_REST);
   }
 

@@ -1,14 +1,16 @@
 /**
  * Compaction merges adjacent slices into one that has only their live messages.
  *
- * - The merged slice keeps the first and the last record of its range, live or not. Slices therefore stay adjacent, and a
- *   missing file is still detected.
+ * - The merged slice keeps the first and the last record of its range, so slices stay adjacent, and a missing file is still
+ *   detected. If one is dead, it is kept as an erased message, without headers and payload.
  * - It is written and synced under a temporary name, and then takes the number of the last slice that it replaces. After a crash
  *   there are either the old slices, or the new one and old ones that it overlaps, which recovery removes.
  * - Reading and writing go in steps, between which the server does other work.
  */
 import { sleep } from "../../../ports/clock.ts";
 import type { CompactionRequest } from "../../../ports/store.ts";
+import { Malformed } from "../../../protocol/bytes/varint.ts";
+import { dropContent } from "../../../protocol/messages/erased_message.ts";
 import type { Millis, Sequence } from "../../../protocol/units.ts";
 import { entryTime } from "../../memory/mod.ts";
 import type { FileContext } from "../context.ts";
@@ -48,12 +50,15 @@ export interface CompactedLog {
   replace(slices: readonly Slice[], merged: Slice): void;
 }
 
-/** The bytes that a merged slice has: its live records, and its first and last one if they are dead. */
+/** The most bytes that a merged slice has: its live records, and its first and last one if they are dead. */
 interface Kept {
   readonly first: number;
   readonly live: number;
   readonly last: number;
 }
+
+/** Returns the form in which the merged slice keeps a message, if it does. */
+type Keep = (sequence: Sequence) => "whole" | "erased" | undefined;
 
 const NOTHING_KEPT: Kept = { first: 0, live: 0, last: 0 };
 
@@ -127,15 +132,17 @@ export class Compaction {
     if (slices.length === 0) return;
     const isCurrent = () => slices.every((slice) => this.#log.holds(slice));
     const { number, directory, last } = slices.at(-1)!;
-    const start = Math.min(this.#log.first, last);
+    const { first } = this.#log, start = Math.min(first, last);
     const merged = new Slice(number, directory, this.#context);
-    const isKept = (sequence: Sequence) =>
-      sequence >= start && (merged.records === 0 || sequence === last || this.#request.isLive(sequence));
+    const keep: Keep = (sequence) => {
+      if (sequence >= first && this.#request.isLive(sequence)) return "whole";
+      return sequence >= start && (merged.records === 0 || sequence === last) ? "erased" : undefined;
+    };
     try {
       merged.begin();
       for (const slice of slices) {
         for (let record = 0; record < slice.records;) {
-          record += this.#copyStep(slice, record, merged, isKept);
+          record += this.#copyStep(slice, record, merged, keep);
           await this.#request.pause();
           if (!isCurrent()) return;
         }
@@ -156,15 +163,15 @@ export class Compaction {
   }
 
   /** Copies the kept messages among some records from `record` on. Returns how many records it has passed. */
-  #copyStep(slice: Slice, record: number, merged: Slice, isKept: (sequence: Sequence) => boolean): number {
+  #copyStep(slice: Slice, record: number, merged: Slice, keep: Keep): number {
     const { checksum } = this.#context;
     const { words, count } = readEntries(slice, record, ENTRIES_PER_STEP, checksum);
     let skipped = 0;
-    while (skipped < count && !isKept(entrySequence(words, skipped * ENTRY_WORDS))) skipped++;
+    while (skipped < count && keep(entrySequence(words, skipped * ENTRY_WORDS)) === undefined) skipped++;
     if (skipped === count) return count;
     const rest = { words: words.subarray(skipped * ENTRY_WORDS), count: count - skipped, record: record + skipped };
     const block = readRun(slice, rest, BYTES_PER_STEP, checksum);
-    append(merged, block, isKept);
+    append(merged, block, keep);
     return skipped + block.count;
   }
 }
@@ -174,14 +181,15 @@ function isMostlyDead(slice: Slice, liveBytes: number): boolean {
 }
 
 /** Writes the kept messages of `block` to the files of `merged`. The block is overwritten. */
-function append(merged: Slice, block: SliceBlock, isKept: (sequence: Sequence) => boolean): void {
+function append(merged: Slice, block: SliceBlock, keep: Keep): void {
   const { data, entries } = block;
   const { end: dataStart, records: firstRecord, checksum } = merged;
   for (let at = 0; at < block.count * ENTRY_WORDS; at += ENTRY_WORDS) {
     const sequence = entrySequence(entries, at);
-    if (!isKept(sequence)) continue;
-    const size = block.payloadSize(at);
+    const form = keep(sequence);
+    if (form === undefined) continue;
     const from = block.payloadStart(at, 0);
+    const size = form === "whole" ? block.payloadSize(at) : erased(data, from + HEADER_SIZE, block.payloadSize(at));
     const to = merged.end - dataStart;
     const entry = (merged.records - firstRecord) * ENTRY_WORDS;
     data.copyWithin(to, from, from + HEADER_SIZE + size);
@@ -198,6 +206,16 @@ function append(merged: Slice, block: SliceBlock, isKept: (sequence: Sequence) =
     entryBytes(entries, 0, merged.records - firstRecord),
     VERSION_SIZE + firstRecord * ENTRY_SIZE,
   );
+}
+
+/** Erases the message at `start`, and returns its new size. A malformed one stays as it is, because nobody reads it. */
+function erased(data: Uint8Array, start: number, size: number): number {
+  try {
+    return dropContent(data, start, start + size) - start;
+  } catch (error) {
+    if (error instanceof Malformed) return size;
+    throw error;
+  }
 }
 
 /**

@@ -18,7 +18,10 @@ async function filled(count: number, options: Parameters<Place["withChannel"]>[0
 
 async function assertKeeps(messages: MessageLog, live: readonly number[]): Promise<void> {
   const found = await messagesOf(messages);
-  for (const message of found) assert.equal(textOf(message), textAt(message.sequence));
+  for (const message of found) {
+    const isErased = !live.includes(message.sequence) && message.data.length === 0;
+    if (!isErased) assert.equal(textOf(message), textAt(message.sequence));
+  }
   const sequences = new Set(found.map(({ sequence }) => sequence));
   assert.deepEqual(live.filter((sequence) => !sequences.has(sequence)), []);
   assert.equal(messages.count, found.length);
@@ -53,6 +56,17 @@ for (const replicated of [false, true]) {
     }
   });
 }
+
+Deno.test("a log without messages keeps no payload, and its last sequence and time survive a restart", async () => {
+  const { place, store, messages } = await filled(3, {});
+  const { lastTimestamp } = messages;
+  messages.evictBefore(4);
+  await messages.compact!({ isLive: () => true, pause });
+  assert.ok(messages.footprint! < 100, `${messages.footprint} bytes`);
+  await store.close();
+  const again = (await place.open({}).recover())!.channels.get("foo")!.store.messages;
+  assert.deepEqual([again.count, again.last, again.lastTimestamp], [0, 3, lastTimestamp]);
+});
 
 Deno.test("a compacted log finds single messages, evicts and takes appends", async () => {
   const { store, messages } = await filled(3_000, {});

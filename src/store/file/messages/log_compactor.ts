@@ -85,6 +85,11 @@ export class LogCompactor {
     const { held, tail, cache, firstMarker, sparseMark, context } = this.#log;
     const { files } = context.ports;
     sparseMark.set();
+    // An evicted message has lost its content, so it must not return when a restart applies wider limits.
+    if (merged.first < held.first) {
+      firstMarker.persist(held.first);
+      firstMarker.finish();
+    }
     if (old[0] === held.slices[0]) firstMarker.dropIfRedundant(merged.first);
     try {
       install(merged, old.at(-1)!, context);
