@@ -2,11 +2,24 @@
 import type { Options } from "../config/mod.ts";
 import { smallestDisk } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
+import { shellWord } from "../protocol/shell_word.ts";
 import { importRoot, natsServerRoot, unreadNatsServerStore } from "./nats_server_store.ts";
 import type { Host } from "./running_server.ts";
 
 export function storeWarnings(options: Options, host: Host): string[] {
-  return [...placeWarnings(options, host), ...sizeWarnings(options, host)];
+  return [...otherStoreWarnings(options, host), ...placeWarnings(options, host), ...sizeWarnings(options, host)];
+}
+
+/** `-store_dir data` has its store in `data/streaming`, and `-dir data` in `data`. Whoever mixes them sees no data. */
+function otherStoreWarnings({ streaming: { store, dir } }: Options, { system: { files } }: Host): string[] {
+  if (store !== "FILE") return [];
+  const own = dir.replace(/(?<=.)[\\/]+$/, "");
+  const parent = /^(?:(.*)[\\/])?streaming$/.exec(own);
+  const places = [`${own}/streaming`, ...parent === null ? [] : [parent[1] ?? "."]];
+  return places.filter((place) => files.exists(`${place}/server.dat`)).map((place) =>
+    `${place} holds another store, whose streams and channels this server does not serve: it uses ${own}. To serve ` +
+    `them, start with -store file -dir ${shellWord(place)}; if they are not needed, move that store's files away`
+  );
 }
 
 /** On a smaller disk, the largest message and its copy in the log need more than the space that is kept free. */
