@@ -147,6 +147,11 @@ export class Ages {
     this.#since = since + delayAt(since);
   }
 
+  /** Returns the ages at another elapsed time. */
+  at(now: Nanos = this.now): Ages {
+    return now === this.now ? this : new Ages(this.marks, { since: this.#since, steps: this.steps, delays: [] }, now);
+  }
+
   /** Returns the age of the message with this sequence and timestamp; at least 0. */
   of(sequence: Sequence, timestamp: Nanos): Nanos {
     const age = this.now - this.birthOf(sequence, timestamp);
@@ -155,11 +160,13 @@ export class Ages {
 
   /** Returns the elapsed time at which the message was stamped. */
   birthOf(sequence: Sequence, timestamp: Nanos): Nanos {
-    const place = this.#placeOf(sequence);
-    const mark = this.marks[place];
-    const birth = mark === undefined ? this.steps.movedPast(timestamp) : timestamp - mark.offset;
-    const until = this.#until(place);
+    const [birth, until] = [timestamp - this.offsetOf(sequence, timestamp), this.#until(this.#placeOf(sequence))];
     return birth < until ? birth : until;
+  }
+
+  /** Returns how far the clock that has stamped the message was ahead of the elapsed time. */
+  offsetOf(sequence: Sequence, timestamp: Nanos): Nanos {
+    return this.marks[this.#placeOf(sequence)]?.offset ?? timestamp - this.steps.movedPast(timestamp);
   }
 
   /** Returns the latest timestamp with which the message at `sequence` has at least this age. */

@@ -42,7 +42,7 @@ export interface LeaderRoleDependencies {
   readonly administration: { open(): void; close(): void } | undefined;
   /** Serves JetStream clients; absent if JetStream is disabled. */
   readonly jetstream:
-    | Pick<JetStream, "ready" | "prepareToLead" | "lead" | "follow" | "restored" | "skipPublishes">
+    | Pick<JetStream, "ready" | "expireTtls" | "prepareToLead" | "lead" | "follow" | "restored" | "skipPublishes">
     | undefined;
   /** Absent without an MQTT port. */
   readonly mqtt: { lead(): void; follow(): void } | undefined;
@@ -76,7 +76,9 @@ export class LeaderRole implements ReplicaListener {
     const isOver = () => outbound.leaderEpoch !== leaderEpoch;
     this.#deps.clusterLimits?.propose();
     if (ahead.length > 0) await repropose(ahead, this.#deps, isOver);
-    if (!clustered) await expiry.catchUp();
+    await expiry.catchUp(isOver);
+    if (isOver()) return;
+    await this.#deps.jetstream?.expireTtls(isOver);
     if (isOver()) return;
     const times = pendingTimes(machine.state, this.#deps.recorder.channels, clock);
     const timeOf = isLater(times) ? await times : times;

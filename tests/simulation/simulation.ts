@@ -49,6 +49,7 @@ export const INVARIANTS = [
   "one connection",
   "wills are exact",
   "lifetimes are exact",
+  "nothing expired is served",
   "backups are whole",
   "an episode logs each line once",
 ] as const;

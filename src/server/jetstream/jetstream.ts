@@ -203,6 +203,11 @@ export class AccountJetStream {
     this.#publishes.skipPublishes(skipsPublishes);
   }
 
+  /** Removes the messages whose TTL has ended, in the streams whose index is complete. */
+  expireTtls(isOver: () => boolean): Promise<void> {
+    return this.#times.catchUp(isOver);
+  }
+
   /** Does the slow part of {@link lead} in advance. The machine must be leading. */
   *prepareToLead(): Steps {
     yield* this.#publishes.followRemaining();
@@ -211,7 +216,7 @@ export class AccountJetStream {
 
   /** Called when this server becomes leader. */
   lead(): void {
-    this.#services.open();
+    if (this.#deps.clustered) this.#services.open();
     void this.#deps.outbound.whileLeading(this.#resumeConsumers());
     this.#acks.open();
     this.#flow ??= this.#deps.bus.subscribe(FLOW_SUBJECTS, (message) => this.#receiveFlowReply(message));
@@ -277,7 +282,11 @@ export class AccountJetStream {
       const harm = "it may take messages twice, or none, until the server starts again";
       log.error(`Stream "${stream}" cannot be read, so that ${harm}: ${message}`);
     });
-    if (outbound.leading) this.#serve();
+    await this.expireTtls(() => !outbound.leading);
+    if (outbound.leading) {
+      this.#services.open();
+      this.#serve();
+    }
     this.#ready.resolve();
   }
 

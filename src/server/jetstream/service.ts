@@ -63,6 +63,8 @@ export class JetStream {
   readonly #counters = new Map<string, ShownAccount["api"]>();
   readonly #ready = Promise.withResolvers<void>();
   readonly #advisories: ServerAdvisories;
+  /** Resolves at the next call of {@link lead} or {@link follow}. */
+  #roleChange = Promise.withResolvers<void>();
   #isListening = false;
   #isLeading = false;
   #leaderSince: Nanos = 0n;
@@ -85,7 +87,9 @@ export class JetStream {
         this.#services.get(channel.stream.account)?.republish(channel, publish, outcome);
       },
     };
-    deps.journal.followerReads?.beforeRead(() => andThen(deps.publisher.flush(), () => this.flushAcks()));
+    const flush = () => andThen(deps.publisher.flush(), () => this.flushAcks());
+    // A new leader first removes what has expired.
+    deps.journal.followerReads?.beforeRead(() => this.#isLeading ? flush() : this.#roleChange.promise);
     deps.publisher.setPlainReplies({
       committed: (batch, outcomes) => this.#repliersTo(batch).forEach((each) => each.committed(batch, outcomes)),
       failed: (batch, text) => this.#repliersTo(batch).forEach((each) => each.failed(batch, text)),
@@ -125,6 +129,11 @@ export class JetStream {
     for (const service of this.#services.values()) service.skipPublishes(skipsPublishes);
   }
 
+  /** Removes the messages whose TTL has ended. A standalone server repeats this when it has rebuilt its indexes. */
+  async expireTtls(isOver: () => boolean): Promise<void> {
+    for (const service of [...this.#services.values()]) await service.expireTtls(isOver);
+  }
+
   /** Does the slow part of {@link lead} in advance. The machine must be leading. */
   *prepareToLead(): Steps {
     for (const service of this.#services.values()) yield* service.prepareToLead();
@@ -132,7 +141,7 @@ export class JetStream {
 
   /** Called when this server becomes leader. */
   lead(): void {
-    this.#isLeading = true;
+    this.#setLeading(true);
     this.#leaderSince = this.#deps.clock.wall();
     for (const service of [...this.#services.values()]) service.lead();
     this.#followAccounts();
@@ -142,9 +151,15 @@ export class JetStream {
 
   /** Called when this server stops leading. */
   follow(): void {
-    this.#isLeading = false;
+    this.#setLeading(false);
     for (const service of this.#services.values()) service.follow();
     for (const { timers } of this.#tenancies.values()) timers.clear();
+  }
+
+  #setLeading(isLeading: boolean): void {
+    this.#isLeading = isLeading;
+    this.#roleChange.resolve();
+    this.#roleChange = Promise.withResolvers();
   }
 
   /** Must be called before the store is closed. */

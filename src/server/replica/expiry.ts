@@ -3,7 +3,7 @@
  * replicas evict the same messages. The channels on the agenda are scanned periodically, and one with an earlier expiry is
  * checked again at that time.
  */
-import type { ClusterClock } from "../../ports/clock.ts";
+import { type ClusterClock, sleep } from "../../ports/clock.ts";
 import { type Journal, NotCommitted } from "../../ports/journal.ts";
 import type { Log } from "../../ports/log.ts";
 import { type MessageLog, searchFrom, StoreFailed } from "../../ports/store.ts";
@@ -35,6 +35,12 @@ const TIMER_KEY = "expire";
 interface Finding {
   readonly operation: Expire | undefined;
   readonly next: Millis;
+}
+
+interface Due {
+  readonly operation: Expire | undefined;
+  readonly first: Sequence;
+  readonly firstYoung: Sequence;
 }
 
 export class Expiry {
@@ -71,10 +77,36 @@ export class Expiry {
     this.#wakeAt(this.#nextScan);
   }
 
-  /** Only an index records its evictions by age, so a standalone server repeats the others before it delivers anything. */
-  async catchUp(): Promise<void> {
-    const channels = this.#machine.state.channels.values().filter(({ stream }) => stream?.index === undefined);
-    await this.#tryToExpire([...channels]);
+  /**
+   * Removes all that has expired, before this leader serves anything. A standalone server must also repeat the evictions
+   * that only an index records. A full disk can end it early, because only a server that serves can be purged.
+   */
+  async catchUp(isOver: () => boolean): Promise<void> {
+    const pauses = new Pauses(this.#clock);
+    const hasMaxAge = ({ limits }: Channel) => limits.maxAge > 0n;
+    for (let left = [...this.#machine.state.channels.values().filter(hasMaxAge)]; left.length > 0 && !isOver();) {
+      const operations: Expire[] = [], unfinished = new Map<Channel, Sequence>();
+      try {
+        for (const channel of left) {
+          if (pauses.isDue) await pauses.pause();
+          const messages = isOver() ? undefined : this.#messagesOf(channel);
+          const found = messages && await this.#dueIn(channel, messages, this.#clock.agesIn(channel));
+          if (found?.operation !== undefined) operations.push(found.operation);
+          if (found !== undefined && found.first < found.firstYoung) unfinished.set(channel, found.first);
+        }
+        if (operations.length === 0 || isOver()) return;
+        await this.#journal.commit(operations);
+        // An expiry without an effect must not be repeated at once.
+        left = [...unfinished].filter(([each, first]) => (this.#messagesOf(each)?.first ?? 0) >= first).map(([each]) =>
+          each
+        );
+      } catch (error) {
+        if (!isPassing(error)) throw error;
+        this.#log.debug(`Expiry is put off: ${error.message}`);
+        if (error.code !== "busy") return;
+        await sleep(this.#clock, ROUND_INTERVAL);
+      }
+    }
   }
 
   stop(): void {
@@ -102,8 +134,7 @@ export class Expiry {
     try {
       if (this.#journal.mayServe) return await this.#expire(channels);
     } catch (error) {
-      const isPassing = error instanceof NotCommitted || (error instanceof StoreFailed && error.code === "full");
-      if (!isPassing) throw error;
+      if (!isPassing(error)) throw error;
       this.#log.debug(`Expiry is put off: ${error.message}`);
     }
     for (const { name } of channels) this.#agenda.again(name);
@@ -130,12 +161,9 @@ export class Expiry {
     for (const channel of channels) {
       if (pauses.isDue) await pauses.pause();
       if (!this.#journal.mayServe) throw new NotCommitted("not-leader", "this server no longer leads");
-      if (this.#machine.state.channels.get(channel.name) !== channel) continue;
-      const messages = this.#recorder.channels.get(channel.name)?.messages;
-      // The recovery of an index ends with its own expiry.
-      const isRecovering = channel.stream?.recorded !== undefined && channel.stream.isOffline !== true;
-      if (isRecovering) this.#agenda.again(channel.name);
-      if (messages === undefined || messages.count === 0 || isRecovering) continue;
+      if (isRecovering(channel)) this.#agenda.again(channel.name);
+      const messages = this.#messagesOf(channel);
+      if (messages === undefined) continue;
       if (this.#isSearchDue(channel)) await this.#closeIfAhead(channel, messages);
       const { operation, next } = channel.limits.maxAge === 0n ? NOTHING : await this.#look(channel, messages);
       if (operation !== undefined || next < Infinity) this.#agenda.again(channel.name);
@@ -152,15 +180,30 @@ export class Expiry {
     return Math.max(earliest, resumeAt);
   }
 
-  async #look(channel: Channel, messages: MessageLog): Promise<Finding> {
+  /** Returns `undefined` unless the channel exists and has messages that can expire now. */
+  #messagesOf(channel: Channel): MessageLog | undefined {
+    const isCurrent = this.#machine.state.channels.get(channel.name) === channel && !isRecovering(channel);
+    const messages = isCurrent ? this.#recorder.channels.get(channel.name)?.messages : undefined;
+    return messages?.count === 0 ? undefined : messages;
+  }
+
+  /** The operation removes the messages before `first`, which is less than `firstYoung` if there are many. */
+  async #dueIn(channel: Channel, messages: MessageLog, ages: Ages): Promise<Due> {
     const { name, incarnation, limits: { maxAge } } = channel;
+    const before = messages.first;
+    const firstYoung = await firstYounger(messages, ages, maxAge);
+    const first = firstYoung > before ? endOfSlice(channel, firstYoung) : firstYoung;
+    const operation = first > before ? { kind: "expire", channel: name, incarnation, first } as const : undefined;
+    return { operation, first, firstYoung };
+  }
+
+  async #look(channel: Channel, messages: MessageLog): Promise<Finding> {
+    const { maxAge } = channel.limits;
     const [now, ages, before] = [this.#clock.now(), this.#clock.agesIn(channel), messages.first];
     const wait = BigInt(Math.max(0, Math.ceil(this.#nextScan - now))) * 1_000_000n;
     const firstAtScan = await firstYounger(messages, ages, maxAge - wait);
     if (firstAtScan <= before) return NOTHING;
-    const firstYoung = await firstYounger(messages, ages, maxAge);
-    const first = endOfSlice(channel, firstYoung);
-    const operation = first > before ? { kind: "expire", channel: name, incarnation, first } as const : undefined;
+    const { operation, first, firstYoung } = await this.#dueIn(channel, messages, ages);
     if (first < firstYoung) return { operation, next: now };
     if (firstAtScan <= first) return { operation, next: Infinity };
     return { operation, next: now + millisFromNanos(await timeLeft(messages, ages, first, maxAge, wait)) };
@@ -204,6 +247,15 @@ export class Expiry {
     await this.#journal.commit([{ kind: "mark time", channel: channel.name, offset, at, closes: true }]);
     this.#searches.set(channel, next);
   }
+}
+
+/** The recovery of an index ends with its own expiry. */
+function isRecovering({ stream }: Channel): boolean {
+  return stream?.recorded !== undefined && stream.isOffline !== true;
+}
+
+function isPassing(error: unknown): error is NotCommitted | StoreFailed {
+  return error instanceof NotCommitted || (error instanceof StoreFailed && error.code === "full");
 }
 
 /** Returns `first`, or an earlier sequence where removing all messages below it from an index would stall the server. */

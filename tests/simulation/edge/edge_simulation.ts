@@ -85,6 +85,7 @@ export class EdgeSimulation extends SiteSimulation {
     if (random.chance(0.3)) await backups.runDuringPurge();
     await Promise.all([...background, this.spawn(() => lifetimes.checkEnds())]);
     await this.#checkDeliveries();
+    if (!this.faults.hasWrongClocks) await lifetimes.checkOutage();
   }
 
   /** Repeats `attempt` until it succeeds. The deadline runs only while no fault is in effect, and no excuse. */

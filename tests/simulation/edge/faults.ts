@@ -18,15 +18,15 @@ const STEP_RECORDED = 1_500;
 export class Faults {
   /** When the last fault ended; `Infinity` during one. A wrong clock excuses no delay, so it does not count. */
   endedAt = 0;
-  readonly #hasWrongClocks: boolean;
+  readonly hasWrongClocks: boolean;
   #wrong: SiteNode | undefined;
   /** The end of the faults that have been requested. */
   #queue: Promise<void> = Promise.resolve();
   #removed: SiteNode | undefined;
 
   constructor(readonly sim: EdgeSimulation) {
-    this.#hasWrongClocks = sim.random.chance(0.75);
-    if (this.#hasWrongClocks && sim.random.chance(0.7)) this.#wrong = sim.random.pick(sim.nodes);
+    this.hasWrongClocks = sim.random.chance(0.75);
+    if (this.hasWrongClocks && sim.random.chance(0.7)) this.#wrong = sim.random.pick(sim.nodes);
   }
 
   /** In milliseconds. */
@@ -41,7 +41,7 @@ export class Faults {
     const names = [...SHARED, ...sim.nodes.length > 1 ? CLUSTERED : []];
     for (let i = 0; i < 4; i++) {
       await sim.sleep(random.between(200, 2_500));
-      if (this.#hasWrongClocks && random.chance(0.4)) await this.inject("clock step");
+      if (this.hasWrongClocks && random.chance(0.4)) await this.inject("clock step");
       await this.inject(random.pick(names));
     }
   }

@@ -1,4 +1,7 @@
-/** Begins lifetimes of every kind, and checks by the true time that none ends early and that they do end. */
+/**
+ * Begins lifetimes of every kind, and checks by the true time that none ends early and that they do end. While all clocks
+ * are right, nothing is read or delivered after its lifetime plus the margin, also after all nodes were down.
+ */
 import { millisFromNanos } from "../../../src/protocol/units.ts";
 import { type MqttWire, PERSISTENT } from "../../support/mqtt/mqtt_wire.ts";
 import { Violation } from "../simulation.ts";
@@ -16,6 +19,8 @@ interface Kind {
   lasts(client: Client, name: string, begun: Reply): Promise<boolean | undefined>;
   /** It ends at a point in time, which a standalone server can only take from its own clock. */
   readonly isAbsolute?: true;
+  /** `lasts` reads a message. */
+  readonly isRead?: true;
 }
 
 const STREAMS = {
@@ -31,6 +36,7 @@ async function exists(client: Client, stream: string, request: object): Promise<
 
 function message(stream: string, subject: string, headers = ""): Kind {
   return {
+    isRead: true,
     begin: async (client) => succeeded(await client.request(subject, "x", headers)),
     lasts: (client, _, { seq }) => exists(client, stream, { seq }),
   };
@@ -91,6 +97,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
     },
   },
   "retained message": {
+    isRead: true,
     begin(client, name) {
       const fields = { retain: true, properties: { messageExpiryInterval: SECONDS } };
       return client.mqtt(name, {}, async (wire) => await wire.publish(`retained/${name}`, "x", 1, fields) < 0x80);
@@ -117,6 +124,28 @@ const KINDS: Readonly<Record<string, Kind>> = {
       return isPublished === undefined ? undefined : !isPublished;
     },
   },
+};
+
+/** Pulls from a consumer of its own. A status has no JSON, and so no `name`. */
+function delivery(stream: string, subject: string, headers = ""): Kind {
+  return {
+    isRead: true,
+    async begin(client, name) {
+      const config = { durable_name: name, ack_policy: "none", deliver_policy: "new" };
+      await client.insist(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config });
+      return succeeded(await client.request(subject, JSON.stringify({ name }), headers));
+    },
+    async lasts(client, name) {
+      const reply = await client.api(`CONSUMER.MSG.NEXT.${stream}.${name}`, { no_wait: true });
+      return reply && reply.name !== undefined;
+    },
+  };
+}
+
+const SERVED: Readonly<Record<string, Kind>> = {
+  ...Object.fromEntries(Object.entries(KINDS).filter(([, { isRead }]) => isRead)),
+  "delivery with max_age": delivery("AGED", "aged"),
+  "delivery with a TTL": delivery("TIMED", "timed.ttl", `Nats-TTL: ${SECONDS}s\r\n`),
 };
 
 export class Lifetimes {
@@ -161,12 +190,52 @@ export class Lifetimes {
     );
   }
 
+  /** All nodes lose power for longer than the lifetimes. Clients ask from the moment of the start. */
+  async checkOutage(): Promise<void> {
+    const { sim, sim: { client } } = this;
+    const asks = await Promise.all(
+      Object.entries(SERVED).map(async ([title, kind]) => {
+        let name = "";
+        const begun = await sim.eventually(
+          `beginning a ${title}`,
+          () => kind.begin(client, name = `n${++this.#count}`),
+        );
+        return async () => {
+          // A request that gets no reply must not keep the next one from the first moment of the new leader.
+          let isAnswered = false;
+          await sim.eventually(`asking for a ${title} after the outage`, () => {
+            sim.spawn(async () => void (await this.#checkNotServed(title, kind, name, begun) && (isAnswered = true)));
+            return isAnswered;
+          });
+        };
+      }),
+    );
+    sim.note("FAULT outage of all nodes");
+    for (const node of sim.nodes) node.kill(true);
+    await sim.sleep(SECONDS * 1_000 + 2 * MARGIN);
+    for (const node of sim.nodes) node.start();
+    await Promise.all(asks.map((ask) => ask()));
+  }
+
+  /** Returns whether a server has answered. */
+  async #checkNotServed(title: string, kind: Kind, name: string, begun: Reply): Promise<boolean> {
+    const lasts = await kind.lasts(this.sim.client, name, begun);
+    if (lasts) throw new Violation("nothing expired is served", `the ${title} of ${name} is served after its end`);
+    return lasts !== undefined;
+  }
+
   async #checkLasts(title: string, kind: Kind): Promise<void> {
     const { sim, sim: { client, clock } } = this;
     const [name, start] = [`n${++this.#count}`, clock.now()];
     const begun = await kind.begin(client, name);
     if (!begun) return;
     sim.note(`the ${title} of ${name} has begun`);
+    if (kind.isRead && !sim.faults.hasWrongClocks) {
+      sim.spawn(async () => {
+        await sim.sleep(SECONDS * 1_000 + 2 * MARGIN);
+        await this.#checkNotServed(title, kind, name, begun);
+      });
+    }
     const end = start + SECONDS * 1_000 - MARGIN;
     await sim.sleep(end - clock.now() - sim.random.pick([300, 1_000, 3_000]));
     if (await kind.lasts(client, name, begun) !== false || clock.now() >= end) return;

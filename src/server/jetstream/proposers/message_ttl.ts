@@ -7,6 +7,7 @@ import { StoreFailed } from "../../../ports/store.ts";
 import { isKeyPurge } from "../../../protocol/jetstream/kv.ts";
 import { MessagePacker } from "../../../protocol/operations/message_packer.ts";
 import type { Operation, Publish } from "../../../protocol/operations/operations.ts";
+import { Pauses } from "../../../ports/time_slices.ts";
 import { runsOf } from "../../../protocol/operations/sequence_runs.ts";
 import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { hasDormantTtls, indexOf, NEVER, type StreamChannel } from "../../../streaming/mod.ts";
@@ -42,6 +43,16 @@ export class MessageExpirer {
 
   follow(): void {
     this.#agenda.reset();
+  }
+
+  /** Removes all that has expired, before this leader serves anything. A stream whose index is not complete is left out. */
+  async catchUp(isOver: () => boolean): Promise<void> {
+    const { machine, clock } = this.#deps;
+    const [start, pauses] = [clock.agesIn({ timeMarks: [] }).now, new Pauses(clock)];
+    for (const channel of [...machine.state.streams.values()].filter(hasExpiringMessages)) {
+      // What expires meanwhile is left to the rounds, or short TTLs could keep this from ending.
+      do if (pauses.isDue) await pauses.pause(); while (!isOver() && await this.#removeFrom(channel, start));
+    }
   }
 
   /** Runs rounds while this server leads. */
@@ -84,11 +95,12 @@ export class MessageExpirer {
     }
   }
 
-  /** Returns whether a removal was committed. */
-  async #removeFrom(channel: StreamChannel): Promise<boolean> {
+  /** Returns whether it has removed anything. With `until`, an elapsed time, it removes only what had expired by then. */
+  async #removeFrom(channel: StreamChannel, until?: Nanos): Promise<boolean> {
     try {
-      const due = await this.#dueIn(channel);
+      const due = await this.#dueIn(channel, until);
       if (due.length === 0) {
+        if (until !== undefined) return false;
         await this.#agenda.rest(channel, (time) => this.#mayExpireWithin(channel, time));
         return false;
       }
@@ -102,7 +114,8 @@ export class MessageExpirer {
       await (markers === undefined
         ? propose([removal])
         : this.#deps.publisher.writes.commit([markers, removal], propose));
-      return true;
+      // A removal without an effect must not be repeated at once.
+      return until === undefined || !channel.stream.contents.has(due[0] ?? 0);
     } catch (error) {
       // The next round or the next leader retries.
       if (!(error instanceof NotCommitted || error instanceof StoreFailed)) throw error;
@@ -122,18 +135,18 @@ export class MessageExpirer {
   }
 
   /** Returns the expired sequences in ascending order. */
-  async #dueIn(channel: StreamChannel): Promise<readonly Sequence[]> {
+  async #dueIn(channel: StreamChannel, until: Nanos | undefined): Promise<readonly Sequence[]> {
     const { name, stream } = channel;
     const { index, config } = stream;
     const messages = this.#deps.recorder.channels.get(name)?.messages;
     if (index?.isComplete !== true || messages === undefined) return [];
-    const { clock } = this.#deps;
+    const agesNow = () => this.#deps.clock.agesIn(channel).at(until);
     const headersOf = async (sequence: Sequence) => (await readHead(this.#deps, channel, sequence))?.headers;
-    const ahead = await endedTtlsAhead(index.ending, messages, clock.agesIn(channel), AT_ONCE, headersOf);
-    const others = await endedTtls(index.ending, messages, clock.agesIn(channel), AT_ONCE - ahead.length);
+    const ahead = await endedTtlsAhead(index.ending, messages, agesNow(), AT_ONCE, headersOf);
+    const others = await endedTtls(index.ending, messages, agesNow(), AT_ONCE - ahead.length);
     const due = ahead.length === 0 ? others : [...new Set([...ahead, ...others])].sort((a, b) => a - b);
     if (config.allow_msg_ttl !== true || config.max_age === 0) return due;
-    const first = await firstYounger(messages, clock.agesIn(channel), BigInt(config.max_age));
+    const first = await firstYounger(messages, agesNow(), BigInt(config.max_age));
     if (index.first === 0 || index.first >= first) return due;
     // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
     const isExact = appliesTo(this.#deps.machine, channel.stream, Feature.maxAgeOverTtl);
