@@ -1,6 +1,12 @@
 /** What the consumer requests share: committing a change, and describing its result. */
 import type { MessageBus } from "../../../ports/message_bus.ts";
-import { type ApiError, type ConsumerConfig, invalidConsumer, pauseLeft } from "../../../protocol/jetstream/mod.ts";
+import {
+  type ApiError,
+  ApiErrors,
+  type ConsumerConfig,
+  invalidConsumer,
+  pauseLeft,
+} from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
 import type { Operation, Start } from "../../../protocol/operations/operations.ts";
 import { isRefusal } from "../../../protocol/operations/outcomes.ts";
@@ -32,6 +38,8 @@ export function keyOf(stream: string, consumer: string): string {
 }
 
 export function infoOf(deps: ConsumerDependencies, channel: StreamChannel, shown: ShownConsumer): object {
+  // The stream may have been deleted while the request waited for its commit.
+  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const consumer = channel.consumers.get(shown.name);
   const use = consumer === undefined ? { waiting: 0, isBound: undefined } : deps.useOf(consumer);
   const cluster = clusterInfo(deps.journal.describe?.(), deps, shown.config.num_replicas);
