@@ -137,7 +137,8 @@ export interface MessageBus {
   /**
    * Publishes with a private reply subject and waits for the first reply. Never rejects. A bus with {@link publishAs}
    * accepts wildcard tokens in `subject`, because a JetStream API subject can end with a filter. Only the embedded
-   * server sends `headers`, a whole header block, and returns those of the reply.
+   * server sends `headers`, a whole header block, and returns those of the reply. It also observes `replyPrefix`: the
+   * reply subject is then that prefix and one token.
    */
   request(
     subject: string,
@@ -146,6 +147,7 @@ export interface MessageBus {
     further?: FurtherReplies,
     provenance?: Provenance,
     headers?: string,
+    replyPrefix?: string,
   ): Promise<BusReply>;
 
   /**

@@ -6,6 +6,7 @@
  * - Nothing sent through it reaches a subject on which a server takes commands.
  * - No subscription made through it receives admin or Raft messages.
  */
+import { BusWrapper } from "../ports/bus_wrapper.ts";
 import type { LimitedLog } from "../ports/limited_log.ts";
 import type {
   BusReply,
@@ -13,7 +14,6 @@ import type {
   FurtherReplies,
   Handler,
   MessageBus,
-  NatsEndpoint,
   StoringStream,
   SubjectBytes,
 } from "../ports/message_bus.ts";
@@ -37,70 +37,46 @@ export interface UserBusOptions {
   readonly isJetStreamClient?: boolean;
 }
 
-/** Optional methods that neither send nor subscribe. */
-const FORWARDED = [
-  "isHeard",
-  "isHeardAfar",
-  "hasLiteralSubscriber",
-  "push",
-  "relax",
-  "caughtUp",
-  "paced",
-  "holdBack",
-  "claim",
-  "requester",
-  "onTopology",
-  "onRemoteInterest",
-  "onSubscribers",
-];
-
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-export class UserBus implements MessageBus {
-  readonly #inner: MessageBus;
+export class UserBus extends BusWrapper {
   readonly #refusals: UserBusOptions["refusals"];
   readonly #isJetStreamClient: boolean;
-  readonly publishAs?: NonNullable<MessageBus["publishAs"]>;
 
   constructor(inner: MessageBus, { refusals, isJetStreamClient = false }: UserBusOptions) {
-    this.#inner = inner;
+    super(inner);
     this.#refusals = refusals;
     this.#isJetStreamClient = isJetStreamClient;
-    if (inner.publishAs !== undefined) {
-      this.publishAs = (to, subject, reply, payload, start, data, end, provenance = REPLY) => {
-        const isPermitted = this.#permits(
-          to,
-          isJetStreamClient && reply.length === 0 && data === end && isFlowControl(to),
-        );
-        return isPermitted && inner.publishAs!(to, subject, reply, payload, start, data, end, provenance);
-      };
-    }
-    for (const name of FORWARDED) {
-      const method: unknown = Reflect.get(inner, name);
-      if (typeof method === "function") Reflect.set(this, name, method.bind(inner));
-    }
-  }
-
-  get connected(): boolean {
-    return this.#inner.connected;
-  }
-
-  get maxPayload(): number {
-    return this.#inner.maxPayload;
-  }
-
-  get url(): string {
-    return this.#inner.url;
-  }
-
-  get way(): NatsEndpoint | undefined {
-    return this.#inner.way;
+    this.adopt({
+      publishAs: (publishAs) => (to, subject, reply, payload, start, data, end, provenance = REPLY) =>
+        this.#permits(to, isJetStreamClient && reply.length === 0 && data === end && isFlowControl(to)) &&
+        publishAs(to, subject, reply, payload, start, data, end, provenance),
+      // Each account's bus gets a wrapper of its own.
+      inAccount: "omit",
+      serverId: "forward",
+      way: "forward",
+      isHeard: "forward",
+      isHeardAfar: "forward",
+      isHeardOverRoute: "forward",
+      hasLiteralSubscriber: "forward",
+      isMember: "forward",
+      push: "forward",
+      relax: "forward",
+      caughtUp: "forward",
+      paced: "forward",
+      holdBack: "forward",
+      claim: "forward",
+      requester: "forward",
+      onTopology: "forward",
+      onRemoteInterest: "forward",
+      onSubscribers: "forward",
+    });
   }
 
   subscribe(subject: string, handler: Handler, stream?: StoringStream): BusSubscription {
-    if (!overlapsPrivateSubjects(subject)) return this.#inner.subscribe(subject, handler, stream);
-    return this.#inner.subscribe(subject, (message) => {
+    if (!overlapsPrivateSubjects(subject)) return this.inner.subscribe(subject, handler, stream);
+    return this.inner.subscribe(subject, (message) => {
       if (!isPrivateSubject(message.buffer, message.subjectStart, message.subjectEnd)) handler(message);
     }, stream);
   }
@@ -113,7 +89,7 @@ export class UserBus implements MessageBus {
     provenance: Provenance = REPLY,
   ): boolean {
     return this.#permits(subject, this.#isJetStreamClient) &&
-      this.#inner.publish(subject, payload, start, end, provenance);
+      this.inner.publish(subject, payload, start, end, provenance);
   }
 
   publishRequest(
@@ -123,7 +99,7 @@ export class UserBus implements MessageBus {
     provenance: Provenance = REPLY,
   ): boolean {
     return this.#permits(subject, this.#isJetStreamClient) &&
-      this.#inner.publishRequest(subject, reply, payload, provenance);
+      this.inner.publishRequest(subject, reply, payload, provenance);
   }
 
   request(
@@ -133,27 +109,12 @@ export class UserBus implements MessageBus {
     further?: FurtherReplies,
     provenance: Provenance = REPLY,
     headers?: string,
+    replyPrefix?: string,
   ): Promise<BusReply> {
     if (!this.#permits(encoder.encode(subject), this.#isJetStreamClient)) {
       return Promise.resolve({ kind: "no responders" });
     }
-    return this.#inner.request(subject, payload, timeout, further, provenance, headers);
-  }
-
-  flush(): Promise<void> {
-    return this.#inner.flush();
-  }
-
-  onBatchEnd(listener: () => void): void {
-    this.#inner.onBatchEnd(listener);
-  }
-
-  onConnection(listener: (connected: boolean) => void): void {
-    this.#inner.onConnection(listener);
-  }
-
-  close(): Promise<void> {
-    return this.#inner.close();
+    return this.inner.request(subject, payload, timeout, further, provenance, headers, replyPrefix);
   }
 
   #permits(subject: SubjectBytes, allowsJetStream: boolean): boolean {

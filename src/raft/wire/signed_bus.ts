@@ -4,80 +4,70 @@
  * It neither encrypts nor prevents replays, which Raft tolerates.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
+import { BusWrapper } from "../../ports/bus_wrapper.ts";
 import type { BusReply, BusSubscription, Handler, Inbound, MessageBus, SubjectBytes } from "../../ports/message_bus.ts";
 import type { Millis } from "../../protocol/units.ts";
 
 /** The length of the authentication code. */
 export const CODE_BYTES = 16;
 
-export class SignedBus implements MessageBus {
-  readonly #bus: MessageBus;
+export class SignedBus extends BusWrapper {
   readonly #key: Uint8Array;
   readonly #refused: () => void;
 
   /** `refused` is called for each message without a valid code. */
   constructor(bus: MessageBus, secret: string, clusterId: string, refused: () => void) {
-    this.#bus = bus;
+    super(bus);
     this.#refused = refused;
     this.#key = createHmac("sha256", secret).update(`nats-streaming raft ${clusterId}`).digest();
+    this.adopt({
+      // These would send without a code.
+      publishAs: "omit",
+      inAccount: "omit",
+      serverId: "forward",
+      way: "forward",
+      isHeard: "forward",
+      isHeardAfar: "forward",
+      isHeardOverRoute: "forward",
+      hasLiteralSubscriber: "forward",
+      isMember: "forward",
+      push: "forward",
+      relax: "forward",
+      caughtUp: "forward",
+      paced: "forward",
+      holdBack: "forward",
+      claim: "forward",
+      requester: "forward",
+      onTopology: "forward",
+      onRemoteInterest: "forward",
+      onSubscribers: "forward",
+    });
   }
 
-  get connected(): boolean {
-    return this.#bus.connected;
-  }
-
-  get maxPayload(): number {
-    return this.#bus.maxPayload - CODE_BYTES;
-  }
-
-  get url(): string {
-    return this.#bus.url;
+  override get maxPayload(): number {
+    return this.inner.maxPayload - CODE_BYTES;
   }
 
   subscribe(subject: string, handler: Handler): BusSubscription {
-    return this.#bus.subscribe(subject, (message) => this.#verified(message, handler));
+    return this.inner.subscribe(subject, (message) => this.#verified(message, handler));
   }
 
   publish(subject: SubjectBytes, payload: Uint8Array, start = 0, end = payload.length): boolean {
-    return this.#bus.publish(subject, this.#signed(payload.subarray(start, end)));
+    return this.inner.publish(subject, this.#signed(payload.subarray(start, end)));
   }
 
   publishRequest(subject: SubjectBytes, reply: SubjectBytes, payload: Uint8Array): boolean {
-    return this.#bus.publishRequest(subject, reply, this.#signed(payload));
+    return this.inner.publishRequest(subject, reply, this.#signed(payload));
   }
 
   /** A reply without a valid code is ignored. */
   async request(subject: string, payload: Uint8Array, timeout: Millis): Promise<BusReply> {
-    const response = await this.#bus.request(subject, this.#signed(payload), timeout);
+    const response = await this.inner.request(subject, this.#signed(payload), timeout);
     if (response.kind !== "reply" || response.payload.length === 0) return response;
     const end = response.payload.length - CODE_BYTES;
     if (this.#isSigned(response.payload, 0, end)) return { kind: "reply", payload: response.payload.subarray(0, end) };
     this.#refused();
     return { kind: "timeout" };
-  }
-
-  flush(): Promise<void> {
-    return this.#bus.flush();
-  }
-
-  push(): void {
-    this.#bus.push?.();
-  }
-
-  onBatchEnd(listener: () => void): void {
-    this.#bus.onBatchEnd(listener);
-  }
-
-  onConnection(listener: (connected: boolean) => void): void {
-    this.#bus.onConnection(listener);
-  }
-
-  onTopology(listener: () => void): void {
-    this.#bus.onTopology?.(listener);
-  }
-
-  close(): Promise<void> {
-    return this.#bus.close();
   }
 
   /** Empty messages stay unsigned, because they only probe for a subscriber. */

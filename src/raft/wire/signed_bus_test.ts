@@ -116,7 +116,7 @@ Deno.test("a signed connection passes on the events, the pushes and the close of
   const names = ["push", "onBatchEnd", "onConnection", "onTopology", "close"] as const;
   const inner = Object.fromEntries(names.map((name) => [name, () => calls.push(name)]));
   const bus = new SignedBus(inner as never, SECRET, "test", () => {});
-  for (const name of names) await bus[name](() => {});
+  for (const name of names) await bus[name]?.(() => {});
   assert.deepEqual(calls, names);
 });
 
