@@ -45,10 +45,10 @@ export const commandNames: readonly string[] = [...commands.keys()];
  * Runs the command that the first word names. Returns `undefined` if it names none: the arguments are then a server's.
  */
 export function runCommand(args: readonly string[], io: CommandIo): Promise<number> | undefined {
-  const at = firstWord(args, ADMIN_OPTIONS);
-  const load = commands.get(args[at] ?? "");
-  if (load === undefined || args.slice(0, at).some((each) => REQUESTS.test(each))) return undefined;
-  return load().then((command) => run(command, args.toSpliced(at, 1), io));
+  const { word = "", before, others } = firstWord(args, ADMIN_OPTIONS, commandNames);
+  const load = commands.get(word);
+  if (load === undefined || before.some((each) => REQUESTS.test(each))) return undefined;
+  return load().then((command) => run(command, others, io));
 }
 
 async function run(command: Command, args: readonly string[], io: CommandIo): Promise<number> {

@@ -21,11 +21,11 @@ export function optionIn(argument: string): TypedOption | undefined {
 }
 
 /**
- * Returns whether an option gives the server's address in the way of other NATS tools. `-s` alone is the server's
- * syslog flag, and a URL after it would otherwise become an argument, such as a message to publish.
+ * Returns whether an option gives the server's address in the way of other NATS tools. `-s` is the server's syslog flag
+ * only without a value. A host after it would otherwise become an argument, and the command would act on the local server.
  */
 export function isPlace(name: string, next: string | undefined): boolean {
-  return name === "server" || (name === "s" && /:\/\/|:\d+$/.test(next ?? ""));
+  return name === "server" || (name === "s" && next !== undefined && !/^(-|([01tf]|true|false)$)/i.test(next));
 }
 
 /**
@@ -39,12 +39,24 @@ export function kindOf(name: string, own: OptionKinds, next: string | undefined)
   return row && (row.kind === "bool" ? "flag" : "value");
 }
 
-/** Returns the index of the first positional argument, or -1. */
-export function firstWord(args: readonly string[], own: OptionKinds): number {
+/**
+ * Returns the first positional argument, which should be one of `words`, and the other arguments. After `-s`, such a word
+ * is not an address.
+ */
+export function firstWord(
+  args: readonly string[],
+  own: OptionKinds,
+  words: readonly string[],
+): { readonly word: string | undefined; readonly before: readonly string[]; readonly others: readonly string[] } {
+  const before: string[] = [];
   for (let at = 0; at < args.length; at++) {
-    const option = optionIn(args[at]!);
-    if (option === undefined) return at;
-    if (option.value === undefined && kindOf(option.name, own, option.value ?? args[at + 1]) === "value") at++;
+    const [argument = "", next] = args.slice(at, at + 2);
+    const option = optionIn(argument);
+    if (option === undefined) return { word: argument, before, others: [...before, ...args.slice(at + 1)] };
+    const isSyslog = option.name === "s" && option.value === undefined && words.includes(next ?? "");
+    before.push(isSyslog ? "-s=true" : argument);
+    if (isSyslog || option.value !== undefined || kindOf(option.name, own, next) !== "value") continue;
+    before.push(...args.slice(++at, at + 1));
   }
-  return -1;
+  return { word: undefined, before, others: before };
 }

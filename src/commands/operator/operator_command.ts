@@ -176,13 +176,13 @@ export function operatorCommand(name: string, summary: string, verbs: readonly V
     details: ["", ...verbs.flatMap((verb) => linesOf(name, verb)), ...SERVER_OPTIONS],
     verbs: new Map(verbs.map((verb) => [verb.name, { ...ADMIN_OPTIONS, ...verb.options }])),
     async run(typed, io) {
-      const at = firstWord(typed, Object.assign({}, ADMIN_OPTIONS, ...verbs.map(({ options }) => options)));
-      const args = at < 0 ? typed : typed.toSpliced(at, 1);
-      const verb = verbNamed(typed[at] ?? "", verbs);
+      const names = verbs.map((each) => each.name);
+      const kinds = Object.assign({}, ADMIN_OPTIONS, ...verbs.map(({ options }) => options));
+      const { word, others: args } = firstWord(typed, kinds, [...names, ...SYNONYMS.flat()]);
+      const verb = verbNamed(word ?? "", verbs);
       if (verb === undefined) {
-        const known = verbs.map((each) => each.name).join(", ");
-        const what = at < 0 ? "say what to do" : `${JSON.stringify(typed[at])} is unknown`;
-        throw new CommandFailed(`${what}: ${known}; more with ${PROGRAM} ${name} -help`);
+        const what = word === undefined ? "say what to do" : `${JSON.stringify(word)} is unknown`;
+        throw new CommandFailed(`${what}: ${names.join(", ")}; more with ${PROGRAM} ${name} -help`);
       }
       if (args.some((each) => HELP.includes(each))) {
         io.print(`${[...linesOf(name, verb), ...SERVER_OPTIONS].join("\n")}\n`);
