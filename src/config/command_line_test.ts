@@ -435,3 +435,16 @@ Deno.test("errors and warnings never reveal a password", () => {
     assert.doesNotMatch(JSON.stringify(parse(flags)), /hunter2/, flags);
   }
 });
+
+Deno.test("a secret that is a variable's name in quotes gets a warning", () => {
+  const users = ['"$ADMIN_PASSWORD"', "'${IN_BRACES}'", '"$lower"', '"$ecret"', '"$2a$11$abc"', "$lower"]
+    .map((password, i) => `{ user: u${i}, password: ${password} }`);
+  const read = () => `server_name: "$NAME"\nauthorization { users: [${users}] }`;
+  const result = parseCommandLine(["-c", "s.conf"], { read, env: (name) => name === "lower" ? "'$INNER'" : undefined });
+  assert.ok(result.kind === "run");
+  assert.deepEqual(result.warnings.map((line) => /write (\S+) without quotes$/.exec(line)?.[1]), [
+    "$ADMIN_PASSWORD",
+    "$IN_BRACES",
+    "$lower",
+  ]);
+});

@@ -7,6 +7,7 @@ import { ConfigError, type ConfigIo, type ConfigMap } from "./language/mod.ts";
 import { parseFile, parseText } from "./language/parser.ts";
 import { type ParsedFlags, parseFlags } from "./flags.ts";
 import { hiddenCharacters } from "./hidden_characters.ts";
+import { quotedVariables } from "./quoted_variables.ts";
 import { replacedBlocks } from "./replaced_blocks.ts";
 import type { Options } from "./options.ts";
 import { ignoredSecurityKeys } from "./security_keys.ts";
@@ -55,7 +56,7 @@ export function optionsOfServers(args: readonly string[], io: ConfigIo): Options
 function bindConfigFile(into: ParsedOptions, io: ConfigIo): ConfigMap {
   const { configFile, strict } = into.options.process;
   const tree = parseFile(configFile, io);
-  checkFile(tree, into);
+  checkFile(tree, into, io);
   readNatsPart(tree, into, configFile, strict, io);
   return tree;
 }
@@ -63,7 +64,7 @@ function bindConfigFile(into: ParsedOptions, io: ConfigIo): ConfigMap {
 function bindStreamingPart(tree: ConfigMap | undefined, into: ParsedOptions, io: CommandLineIo): void {
   if (tree === undefined || into.options.process.streamingConfigFile !== "") {
     tree = readStreamingFile(into, io);
-    checkFile(tree, into);
+    checkFile(tree, into, io);
   }
   bindStreaming(tree, into.options, into.warnings, io.stores);
   keepMisspelledKeys(into);
@@ -78,8 +79,20 @@ function keepMisspelledKeys({ options: { process: settings }, warnings }: Parsed
 }
 
 /** Collects the mistakes that the binders accept. With `-t`, throws for an ignored security setting. */
-function checkFile(tree: ConfigMap, { options: { process: settings }, warnings, lenient }: ParsedOptions): void {
-  warnings.push(...hiddenCharacters(tree), ...replacedBlocks(tree));
+function checkFile(
+  tree: ConfigMap,
+  { options: { process: settings }, warnings, lenient }: ParsedOptions,
+  io: ConfigIo,
+): void {
+  const isSet = (name: string) => {
+    try {
+      return io.env(name) !== undefined;
+    } catch {
+      // The file does not read this variable, so it is no error that it cannot be read.
+      return false;
+    }
+  };
+  warnings.push(...hiddenCharacters(tree), ...replacedBlocks(tree), ...quotedVariables(tree, isSet));
   const errors = ignoredSecurityKeys(tree);
   if (errors.length === 0) return;
   if (settings.strict && lenient !== true) throw new ConfigError(errors.join("\n"));
