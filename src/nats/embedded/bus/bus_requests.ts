@@ -1,5 +1,6 @@
 /**
- * The pending requests of a bus. One wildcard subscription receives all replies; the last token identifies the request.
+ * The pending requests of a bus. One wildcard subscription receives the replies, and the last token identifies the request.
+ * A request with a reply prefix has a subscription of its own, because the prefix may be permitted with one token only.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { BusReply, BusSubscription, FurtherReplies, Inbound, MessageBus } from "../../../ports/message_bus.ts";
@@ -27,12 +28,16 @@ export class BusRequests {
   readonly #waiting = new Map<string, (response: BusReply) => void>();
   #subscription: BusSubscription | undefined;
   #lastToken = 0;
+  /** The subscriptions of the requests with a reply prefix, by token. */
+  readonly #own = new Map<string, BusSubscription>();
+  readonly #id: string;
 
-  /** `inbox` begins the reply subjects, and is unique. */
-  constructor(bus: RequestingBus, clock: Clock, inbox: string) {
+  /** `inboxes` begins the reply subjects, and `id` is unique. */
+  constructor(bus: RequestingBus, clock: Clock, inboxes: string, id: string) {
     this.#bus = bus;
     this.#clock = clock;
-    this.#inbox = `${inbox}.`;
+    this.#id = id;
+    this.#inbox = `${inboxes}${id}.`;
     this.#inboxSize = encoder.encode(this.#inbox).length;
   }
 
@@ -44,20 +49,20 @@ export class BusRequests {
     further?: FurtherReplies,
     provenance?: Provenance,
     headers?: string,
+    replyPrefix?: string,
   ): Promise<BusReply> {
     if (!this.#bus.connected) return Promise.resolve({ kind: "disconnected" });
-    this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (message) => this.#replied(message));
     const token = (++this.#lastToken).toString(36);
+    const reply = encoder.encode(this.#subscribe(token, replyPrefix));
     return new Promise((resolve) => {
       const cancel = this.#clock.wakeAt(this.#clock.now() + timeout, () => settle({ kind: "timeout" }));
       const settle = (response: BusReply) => {
-        this.#waiting.delete(token);
         cancel();
         if (further !== undefined && response.kind === "reply") this.#listen(token, further);
+        else this.#end(token);
         resolve(response);
       };
       this.#waiting.set(token, settle);
-      const reply = encoder.encode(this.#inbox + token);
       if (!this.#bus.sendRequest(encoder.encode(subject), reply, payload, provenance, headers)) {
         settle({ kind: "no responders" });
       }
@@ -69,20 +74,41 @@ export class BusRequests {
     for (const settle of [...this.#waiting.values()]) settle({ kind: "disconnected" });
   }
 
+  /** Returns the reply subject. */
+  #subscribe(token: string, prefix: string | undefined): string {
+    if (prefix === undefined) {
+      this.#subscription ??= this.#bus.subscribe(`${this.#inbox}*`, (each) => this.#replied(this.#tokenOf(each), each));
+      return this.#inbox + token;
+    }
+    const subject = `${prefix}.${this.#id}${token}`;
+    this.#own.set(token, this.#bus.subscribe(subject, (message) => this.#replied(token, message)));
+    return subject;
+  }
+
+  #end(token: string): void {
+    this.#waiting.delete(token);
+    this.#own.get(token)?.unsubscribe();
+    this.#own.delete(token);
+  }
+
   #listen(token: string, further: FurtherReplies): void {
-    const cancel = this.#clock.wakeAt(this.#clock.now() + further.duration, () => this.#waiting.delete(token));
+    const cancel = this.#clock.wakeAt(this.#clock.now() + further.duration, () => this.#end(token));
     this.#waiting.set(token, (response) => {
       if (response.kind === "reply") return further.receive(response.payload);
       if (response.kind !== "disconnected") return;
-      this.#waiting.delete(token);
+      this.#end(token);
       cancel();
     });
   }
 
-  #replied(message: Inbound): void {
+  #tokenOf(message: Inbound): string {
     const from = message.subjectStart + this.#inboxSize;
     let token = "";
     for (let i = from; i < message.subjectEnd; i++) token += String.fromCharCode(message.buffer[i]!);
+    return token;
+  }
+
+  #replied(token: string, message: Inbound): void {
     const settle = this.#waiting.get(token);
     if (settle === undefined) return;
     if (message.noResponders) return settle({ kind: "no responders" });

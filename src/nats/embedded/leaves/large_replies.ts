@@ -2,7 +2,6 @@
  * A JetStream reply has a stored message in Base64, and nats-server sends it even if that exceeds `max_payload`. A leaf
  * connection must outlast that, because mirrors, sources and any client can request such a reply.
  */
-import { isInbox } from "../../../protocol/provenance.ts";
 import { textOf } from "../../wire/frames.ts";
 import type { Message } from "../messages/message.ts";
 
@@ -14,8 +13,7 @@ export function largestReply(maxPayload: number): number {
   return Math.ceil(maxPayload * 4 / 3) + ENVELOPE;
 }
 
-/** The replies of an imported service go to `_R_`. */
-export function isStoredMessageReply({ subjectText, payload, payloadStart, payloadEnd }: Message): boolean {
-  return (isInbox(subjectText) || subjectText.startsWith("_R_.")) &&
-    textOf(payload, payloadStart, Math.min(payloadEnd, payloadStart + BEGINNING.length)) === BEGINNING;
+/** Its subject may be any, because a copy gets its replies below its deliver prefix. */
+export function isStoredMessageReply({ payload, payloadStart, payloadEnd }: Message): boolean {
+  return textOf(payload, payloadStart, Math.min(payloadEnd, payloadStart + BEGINNING.length)) === BEGINNING;
 }

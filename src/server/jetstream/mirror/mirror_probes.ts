@@ -4,10 +4,9 @@
  * before its reply to a probe has arrived by then, or is lost.
  */
 import type { Cancel, Clock } from "../../../ports/clock.ts";
-import type { MessageBus } from "../../../ports/message_bus.ts";
+import type { BusReply } from "../../../ports/message_bus.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { RequestThrottle } from "./request_throttle.ts";
-import { PUBLISH } from "../../../protocol/provenance.ts";
 
 const INTERVAL: Millis = 10_000;
 /** No reply is expected later than this. A full flow control window takes 90 minutes at 50 kbit/s. */
@@ -16,8 +15,8 @@ export const REPLY_DELAY_MAX: Millis = 3 * 3_600_000;
 export interface Probe {
   /** The subject in use, and then its alternatives. */
   readonly subjects: readonly string[];
-  /** A request that the origin refuses, so that it changes nothing. */
-  readonly payload: Uint8Array;
+  /** Sends a request that the origin refuses, so that it changes nothing. */
+  send(subject: string, timeout: Millis): Promise<BusReply>;
 }
 
 export interface Probes {
@@ -27,7 +26,6 @@ export interface Probes {
 }
 
 export interface ProbeDependencies {
-  readonly bus: MessageBus;
   readonly clock: Clock;
   readonly throttle: RequestThrottle;
 }
@@ -37,8 +35,8 @@ export interface ProbeDependencies {
  * `index` is the place of that subject in the probe.
  */
 export function sendProbes(
-  { bus, clock, throttle }: ProbeDependencies,
-  { subjects, payload }: Probe,
+  { clock, throttle }: ProbeDependencies,
+  { subjects, send }: Probe,
   ended: (index: number, roundTrip: Millis) => void,
 ): Probes {
   let isActive = true;
@@ -49,7 +47,7 @@ export function sendProbes(
   };
   const ask = async (subject: string, index: number, timeout: Millis) => {
     const sentAt = clock.now();
-    const { kind } = await bus.request(subject, payload, timeout, undefined, PUBLISH);
+    const { kind } = await send(subject, timeout);
     if (!isActive || kind === "timeout" || (kind !== "reply" && index > 0)) return;
     cancel();
     ended(index, clock.now() - sentAt);

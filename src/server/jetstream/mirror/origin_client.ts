@@ -1,6 +1,6 @@
 /** Sends requests to the JetStream API of an origin, which may be local, remote, or a nats-server. */
 import type { Cancel } from "../../../ports/clock.ts";
-import type { BusReply, FurtherReplies } from "../../../ports/message_bus.ts";
+import type { BusReply, FurtherReplies, MessageBus } from "../../../ports/message_bus.ts";
 import { parseClientJson } from "../../../protocol/json/client_json.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import type { Nuid } from "../../../protocol/nuid.ts";
@@ -47,6 +47,7 @@ export interface ConsumerIdentity {
 }
 
 export interface ClientDependencies extends ProbeDependencies {
+  readonly bus: MessageBus;
   readonly nuid: Nuid;
   /** A request has had no reply for its timeout. It stays open, because the link may be slow. */
   overdue(error: ApiError): void;
@@ -82,13 +83,13 @@ export class OriginClient {
 
   /** Waits for as long as the link may be slow: see `mirror_probes.ts`. */
   async request(subject: string, body?: object, timeout = TIMEOUT): Promise<Reply> {
-    const sent = this.#deps.bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, undefined, PUBLISH);
+    const sent = this.#send(subject, payloadOf(body), REPLY_DELAY_MAX);
     return parsed(subject, await this.#await(subject, sent, timeout));
   }
 
   /** Fails after a fixed time, whatever the state of the link. */
   async attempt(subject: string, body?: object): Promise<Reply> {
-    return parsed(subject, await this.#deps.bus.request(subject, payloadOf(body), TIMEOUT, undefined, PUBLISH));
+    return parsed(subject, await this.#send(subject, payloadOf(body), TIMEOUT));
   }
 
   async create(wanted: WantedConsumer): Promise<OriginConsumer | ApiError> {
@@ -156,7 +157,8 @@ export class OriginClient {
     const first = this.#form;
     const subjects = [...forms.slice(first), ...forms.slice(0, first)];
     const payload = consumer === undefined ? CREATE_PROBE : RESET_PROBE;
-    const probes = sendProbes(this.#deps, { subjects, payload }, (index, roundTrip) => {
+    const send = (subject: string, timeout: Millis) => this.#send(subject, payload, timeout);
+    const probes = sendProbes(this.#deps, { subjects, send }, (index, roundTrip) => {
       this.#probes.delete(probes);
       // A permission drops a request without a reply.
       this.#form = (first + index) % forms.length;
@@ -177,6 +179,16 @@ export class OriginClient {
   /** Stops waiting for replies. The calls in progress never return. */
   abandon(): void {
     for (const cancel of this.#waits) cancel();
+  }
+
+  #send(
+    subject: string,
+    payload: Uint8Array,
+    timeout: Millis,
+    further?: FurtherReplies,
+    headers?: string,
+  ): Promise<BusReply> {
+    return this.#deps.bus.request(subject, payload, timeout, further, PUBLISH, headers, replyPrefixOf(this.#origin));
   }
 
   #consumerIn(subject: string, received: BusReply): OriginConsumer | ApiError {
@@ -202,7 +214,7 @@ export class OriginClient {
     };
     const receive = (payload: Uint8Array) => void sent.then((first) => compare(first, payload));
     const further: FurtherReplies = { duration: OTHER_REPLIES_TIME, receive };
-    const sent = this.#deps.bus.request(subject, payloadOf(body), REPLY_DELAY_MAX, further, PUBLISH, ASKS_IDENTITY);
+    const sent = this.#send(subject, payloadOf(body), REPLY_DELAY_MAX, further, ASKS_IDENTITY);
     return this.#await(subject, sent, TIMEOUT);
   }
 
@@ -242,6 +254,15 @@ export class OriginClient {
 /** Returns a new subject for a consumer's deliveries. */
 export function inboxOf({ external }: StreamSource, nuid: Nuid): string {
   return `${external?.deliver ?? "_INBOX"}.${nuid.next()}`;
+}
+
+/**
+ * Replies take the same way as deliveries, so a copy with a deliver prefix needs no permission for a shared inbox. A user's
+ * own consumer may deliver elsewhere, and nothing shows then that the prefix is permitted.
+ */
+function replyPrefixOf({ external, consumer }: StreamSource): string | undefined {
+  const prefix = external?.deliver;
+  return prefix && (consumer === undefined || consumer.deliver_subject.startsWith(`${prefix}.`)) ? prefix : undefined;
 }
 
 function payloadOf(body?: object): Uint8Array {
