@@ -260,6 +260,7 @@ export class Monitoring {
       jetstream: server?.jetstream?.inspector,
       mqtt: server?.mqtt,
       leaves: this.#lifecycle.nats?.leaves,
+      withheld: () => this.#lifecycle.nats?.withheld?.() ?? [],
       connections: (query) => {
         const page = this.#lifecycle.nats?.page("/connz", query);
         return page?.status === 200 ? JSON.parse(page.body) : undefined;

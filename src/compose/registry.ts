@@ -8,6 +8,7 @@ import type { Commands } from "../ports/commands.ts";
 import type { Files } from "../ports/files.ts";
 import type { JetStreamAccounts } from "../ports/jetstream_accounts.ts";
 import type { Journal } from "../ports/journal.ts";
+import type { Withheld } from "../ports/withheld_messages.ts";
 import type { LeafLinks } from "../ports/leaf_links.ts";
 import type { Log } from "../ports/log.ts";
 import type { EventBus, MessageBus } from "../ports/message_bus.ts";
@@ -108,6 +109,8 @@ export interface Nats {
   readonly mqtt?: MqttHost;
   /** Absent with an external server. */
   readonly leaves?: LeafLinks;
+  /** Absent with an external server. */
+  withheld?(): readonly Withheld[];
   /** The number of clients, and `max_connections`. Absent with an external server. */
   clientUsage?(): { readonly count: number; readonly limit: number };
   /** A connection for one purpose; `role` names it in logs and monitoring (`general`, `raft` ...). */

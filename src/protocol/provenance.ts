@@ -4,6 +4,7 @@
  */
 import { type ByteText, byteText, byteTextIn, sliceBytes } from "./bytes/byte_text.ts";
 import { BROKER_STREAM, RESTORED_BROKER_STREAM } from "./mqtt_names.ts";
+import { ACCOUNT, includes, type Zone } from "./reach.ts";
 
 export interface Provenance {
   /**
@@ -15,11 +16,36 @@ export interface Provenance {
   readonly kind: "publish" | "reply" | "internal" | "muted";
   /** Subjects or patterns that cover those of the stored messages in its payload. Deny lists apply to them. */
   readonly sources: readonly ByteText[];
+  /** Set if a consumer or stream with a limited reach sends it. `kind` says what that means in the present zone. */
+  readonly sender?: LimitedSender;
+}
+
+export interface LimitedSender {
+  readonly stream: string;
+  /** Empty for a republished message. */
+  readonly consumer: string;
+  /** The stream's channel, and the destination with its reach. Absent if the message comes from another server. */
+  readonly local?: { readonly channel: string; readonly setting: string };
+  readonly zones: readonly Zone[];
 }
 
 export const PUBLISH: Provenance = { kind: "publish", sources: [] };
 export const REPLY: Provenance = { kind: "reply", sources: [] };
 export const MUTED: Provenance = { kind: "muted", sources: [] };
+
+export function sentBy(sender: LimitedSender): Provenance {
+  return { kind: sender.zones.includes(ACCOUNT) ? "publish" : "reply", sources: [], sender };
+}
+
+/**
+ * Returns the provenance of a message after it has crossed into another account, or over the leaf connection with the zone
+ * `link`. It is an ordinary publish there if its reach includes that zone, and a reply for good if not.
+ */
+export function beyond(provenance: Provenance | undefined, link?: Zone): Provenance | undefined {
+  const sender = provenance?.sender;
+  if (sender === undefined) return provenance;
+  return link !== undefined && includes(sender.zones, link) ? undefined : sentBy({ ...sender, zones: [] });
+}
 
 export const ANY_SUBJECT: ByteText = byteText`>`;
 

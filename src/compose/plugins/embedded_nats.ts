@@ -98,6 +98,7 @@ export const embeddedNats: BusPlugin = {
       get leaves() {
         return server.leaves;
       },
+      withheld: () => server.delivery.withheld.rows,
       jetStreamAccounts: server.localBuses.jetStream,
       get obstacleToJetStream() {
         return refusalOfJetStream(options.nats, account(server));

@@ -32,5 +32,5 @@ export {
   refusalOfPriorityOptions,
 } from "./consumers/priority_groups.ts";
 export { Names } from "./unique_names.ts";
-export { CLIENTS_ONLY_HEADER, provenanceOf, withAudience } from "./destinations.ts";
+export { destinationSetting, grantedReach, provenanceOf, reachOf, withReach } from "./destinations.ts";
 export { skipsFullQueues } from "./consumers/consumer_metadata.ts";

@@ -5,7 +5,7 @@ import { type ConsumerConfig, requiredApiLevel, withoutInternalFields } from "./
 import { requiredLevel } from "./streams/publish_options.ts";
 import { userMetadata } from "./streams/stream_additions.ts";
 import { defaultDuplicateWindow, type StreamConfig } from "./streams/stream_config.ts";
-import { withAudience } from "./destinations.ts";
+import { withReach } from "./destinations.ts";
 
 /** What a seal implies, whatever the other settings say. */
 const SEALED = { max_age: 0, discard: "new", deny_delete: true, deny_purge: true, allow_rollup_hdrs: false };
@@ -41,12 +41,12 @@ export function isSameStream(a: StreamConfig, b: StreamConfig): boolean {
       // The `nats` tool sets this unasked, and earlier releases did not store it.
       ...(a.allow_atomic === undefined && { allow_atomic: undefined, metadata: userMetadata(config.metadata) }),
     });
-  return canonical(withAudience(a, false)) === canonical(withAudience(b, false));
+  return canonical(withReach(a, undefined)) === canonical(withReach(b, undefined));
 }
 
 /** As {@link isSameStream}. */
 export function isSameConsumer(a: ConsumerConfig, b: ConsumerConfig): boolean {
-  const canonical = (config: ConsumerConfig) => canonicalJson(shownConsumerConfig(withAudience(config, false)));
+  const canonical = (config: ConsumerConfig) => canonicalJson(shownConsumerConfig(withReach(config, undefined)));
   return canonical(a) === canonical(b);
 }
 

@@ -25,6 +25,7 @@ export const FINDING_CODES = [
   "source_missed",
   "source_unidentified",
   "source_unverified",
+  "withheld",
   "queue_full",
   "limit_near",
   // An MQTT bridge

@@ -10,6 +10,7 @@ import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } from "./server_diagnosis.ts";
 import { contactAge, diagnoseStream } from "./stream_diagnosis.ts";
+import { diagnoseWithheld } from "./withheld_diagnosis.ts";
 import { placeOf } from "./wording.ts";
 import { Pauses } from "../../ports/time_slices.ts";
 import { MISSED_ALARM } from "../../protocol/monitoring/alarm_kinds.ts";
@@ -97,5 +98,6 @@ function serverFindings(server: Monitored, isSystem: boolean, withLosses: boolea
     ...diagnoseStorage(server),
     ...diagnoseAccounts(server, isIncluded),
     ...diagnoseMqtt(server, isIncluded),
+    ...diagnoseWithheld(server, isIncluded),
   ];
 }

@@ -2,6 +2,7 @@
 import type { DeclaredStream } from "../../protocol/declared_streams.ts";
 import type { DiskSpace } from "../../ports/files.ts";
 import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
+import type { Withheld } from "../../ports/withheld_messages.ts";
 import type { LeafLinks } from "../../ports/leaf_links.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import { jsonPage, LazyList, type Page, uptimeText } from "../../protocol/json/json_page.ts";
@@ -79,6 +80,7 @@ export interface Monitored {
   readonly mqtt?: { readonly status: MqttStatus; readonly sessions: readonly SessionView[] } | undefined;
   /** Absent with an external NATS server. */
   readonly leaves?: Omit<LeafLinks, "pingRemotes"> | undefined;
+  readonly withheld?: () => readonly Withheld[];
   /** Returns the parsed `/connz` page, or `undefined` with an external NATS server. */
   readonly connections?: (query: URLSearchParams) => { total: number; connections: readonly object[] } | undefined;
   readonly startupProblems?: readonly StartupProblem[];

@@ -15,7 +15,24 @@ const ROWS_MAX = 2048;
 export async function problemMetrics(server: Monitored, address: string, clock: Clock): Promise<string> {
   return await findingMetrics(server, address, clock) + sourceMetrics(server, address) +
     remoteMetrics(server, address) + queueMetrics(server, address) + unclaimedMetrics(server, address) +
-    bridgeMetrics(server.mqtt?.status.bridges ?? [], address);
+    bridgeMetrics(server.mqtt?.status.bridges ?? [], address) +
+    withheldMetrics(server, address);
+}
+
+function withheldMetrics({ withheld }: Monitored, address: string): string {
+  const rows = Map.groupBy(
+    withheld?.() ?? [],
+    ({ account, recipient, sender: { consumer, stream } }) =>
+      labelText({ account, consumer, recipient, server_id: address, stream }),
+  );
+  return table([...rows], ([labels]) => labels, [
+    [
+      "nss_withheld_msgs_total",
+      "counter",
+      "Deliveries and republished messages that a stream or the MQTT devices did not get",
+      ([, senders]) => senders.reduce((sum, { count }) => sum + count, 0),
+    ],
+  ]);
 }
 
 function unclaimedMetrics({ streaming, leader, account: own }: Monitored, address: string): string {

@@ -6,6 +6,7 @@ import { isIndexed } from "../../streaming/mod.ts";
 import { conditionNameOf, undeliveredTo } from "../../streaming/inspection.ts";
 import { isAcknowledging, isUncollected, needsAttention } from "./consumer_diagnosis.ts";
 import { type Health, healthOf } from "./health.ts";
+import { diagnoseWithheld } from "./withheld_diagnosis.ts";
 import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage } from "./server_diagnosis.ts";
@@ -44,6 +45,7 @@ export async function summarize(server: Monitored, pauses: Pauses): Promise<Summ
       ...diagnoseStorage(server),
       ...diagnoseAccounts(server, () => true),
       ...diagnoseMqtt(server, () => true),
+      ...diagnoseWithheld(server, () => true),
     ],
     tabs: {
       ...{ streams: 0, buckets: 0, objects: 0, consumers: 0 },

@@ -109,7 +109,7 @@ export class InProcessBus implements MessageBus, Target {
     this.#account = branch?.account ?? host.own.account;
     this.#suspended = host.suspension(branch?.account);
     this.#message.origin = this;
-    this.#requests = new BusRequests(this, host.clock, inboxes + host.uniqueId());
+    this.#requests = new BusRequests(this, host.clock, inboxes, host.uniqueId());
     if (branch === undefined) host.turn.onEnd(this.#atEnd);
   }
 
@@ -234,8 +234,9 @@ export class InProcessBus implements MessageBus, Target {
     further?: FurtherReplies,
     provenance?: Provenance,
     headers?: string,
+    replyPrefix?: string,
   ): Promise<BusReply> {
-    return this.#requests.request(subject, payload, timeout, further, provenance, headers);
+    return this.#requests.request(subject, payload, timeout, further, provenance, headers, replyPrefix);
   }
 
   caughtUp(subject: Uint8Array): Promise<void> | undefined {
@@ -346,7 +347,7 @@ export class InProcessBus implements MessageBus, Target {
 
   /** Delivers a message to one of this bus's subscriptions. */
   deliver(subscription: NatsSubscription, message: Message): boolean {
-    if (!this.#open || !admits(subscription as BusSubscription, message, this.#host.violations)) return false;
+    if (!this.#open || !admits(subscription as BusSubscription, message, this.#host, this.#account)) return false;
     this.#active = true;
     this.outMessages++;
     this.outBytes += message.size;
@@ -423,7 +424,7 @@ export class InProcessBus implements MessageBus, Target {
       message.shownStart = message.headerSizeEnd;
       message.shownEnd = copyBytes(shown, 0, shown.length, head, message.shownStart);
     }
-    message.provenance = provenance?.kind === "publish" ? undefined : provenance;
+    message.provenance = provenance?.kind === "publish" && provenance.sender === undefined ? undefined : provenance;
     message.payload = payload;
     message.payloadStart = start;
     message.payloadEnd = end;

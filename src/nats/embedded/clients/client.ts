@@ -20,6 +20,10 @@ import { writeMessage } from "./client_output.ts";
 import type { OutputLimit } from "./output_limit.ts";
 import { traceMessage, traceReply } from "./client_trace.ts";
 import { ConnectRequest } from "./connect_request.ts";
+import { overlap } from "../../../protocol/subjects/subjects.ts";
+
+/** The subscriptions whose client has been told of a withheld message. */
+const TOLD_OF_DENIAL = new WeakSet<NatsSubscription>();
 
 /** The first bytes of a TLS handshake. */
 const TLS_RECORD = [0x16, 0x03];
@@ -370,13 +374,25 @@ export abstract class Client extends Session<ClientHost> implements Target {
     return true;
   }
 
-  /** The log explains why a request times out. A subscriber of `…>` is an observer. */
-  #withhold({ subject }: NatsSubscription, { provenance }: Message): false {
-    const [source] = provenance?.sources ?? [];
-    if (source === undefined || subject.endsWith(">")) return false;
+  /**
+   * Tells the client that a stored message is withheld: by an error in place of the reply to its request, or else by one
+   * `-ERR` for the subscription. A subscriber of `…>` is an observer, unless it has made the request.
+   */
+  #withhold(subscription: NatsSubscription, message: Message): false {
+    if (!message.isRenamed && (message.provenance?.sources.length ?? 0) === 0) return false;
+    const refusal = this.#permissions?.requests?.takeRefusal(message);
+    if (refusal === undefined && subscription.subject.endsWith(">")) return false;
+    const published = message.publishedText;
     this.server.violations.error(() =>
-      `${this} - Subscription Violation - a reply with ${readable(quoted(source))} is withheld`
+      `${this} - Subscription Violation - a reply with ${readable(quoted(published))} is withheld`
     );
+    if (refusal !== undefined) this.deliver(subscription, refusal);
+    else if (!TOLD_OF_DENIAL.has(subscription)) {
+      TOLD_OF_DENIAL.add(subscription);
+      // The subject itself could reveal a key.
+      const denied = this.#permissions?.deniedTo(subscription.queue).find((entry) => overlap(entry, published));
+      this.sendError(`Permissions Violation for Subscription to ${quoted(denied ?? published)}`);
+    }
     return false;
   }
 

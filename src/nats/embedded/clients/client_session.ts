@@ -206,7 +206,7 @@ export class ClientSession extends Client {
     if (message.headerSize > 0) message = withoutRequestInfo(message);
     const checked = this.permissions === undefined
       ? message
-      : checkDestinations(this.permissions, message, domainPrefix);
+      : checkDestinations({ permissions: this.permissions, domainPrefix }, message);
     if (typeof checked === "string") return this.#refuseDestination(message, checked);
     message = checked;
     if (this.request.verbose) this.write(OK);
@@ -321,7 +321,7 @@ export class ClientSession extends Client {
 
   #refuseDestination(request: Message, refusal: ByteText): void {
     this.#violated("Publish", () => byteText`Subject ${quoted(request.subjectText)}: ${refusal}`);
-    if (request.awaitsServer) this.#tell(refusalReply(request, refusal));
+    if (request.awaitsServer) this.#tell(refusalReply(request.replyText, refusal));
     else this.sendError(`Permissions Violation for Publish to ${quoted(request.subjectText)}`);
   }
 

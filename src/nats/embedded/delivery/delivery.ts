@@ -3,6 +3,7 @@ import type { Match, MatchedGroup, NatsSubscription, RemoteInterest } from "../s
 import type { Message } from "../messages/message.ts";
 import type { Random } from "../../../ports/random.ts";
 import { type Origin, passes, type ServerLink } from "./server_link.ts";
+import { WithheldMessages } from "./withheld_messages.ts";
 import { isInboxAt } from "../../../protocol/provenance.ts";
 import { isCommandSubject } from "../../../protocol/subjects/reserved_subjects.ts";
 
@@ -22,6 +23,7 @@ const SEARCHED_QUEUES = 16;
 export class Delivery {
   /** Set in a cluster that stores the streams of several accounts. */
   guard: Guard | undefined;
+  readonly withheld: WithheldMessages = new WithheldMessages();
   #randomState: number;
   /** The servers that the current message goes to, and the queue groups for each. */
   readonly #links: ServerLink[] = [];

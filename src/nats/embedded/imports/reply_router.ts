@@ -4,6 +4,7 @@ import type { AccountExport } from "../../../protocol/accounts/imports_exports.t
 import type { Evictable } from "../../../protocol/evictable_memory.ts";
 import { fastBatchTokens } from "../../../protocol/jetstream/publish/batches.ts";
 import type { Cancel } from "../../../ports/clock.ts";
+import { beyond } from "../../../protocol/provenance.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, textOf, utf8 } from "../../wire/frames.ts";
 import type { Account } from "../delivery/mod.ts";
@@ -140,6 +141,7 @@ export class ReplyRouter implements Target, Evictable {
     const reply = message.hasReply && !isDelivery ? this.#back!.open(message) : undefined;
     const response = readdressed(message, latin1Bytes(waiting.reply), reply);
     response.crossed = true;
+    response.provenance = beyond(message.provenance);
     const { name, cache } = this.#asker;
     const interested = cache.find(response.buffer, 0, response.subjectEnd);
     this.#busy = true;

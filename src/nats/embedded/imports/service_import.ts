@@ -14,7 +14,7 @@ import { isPull, ReplyRouter } from "./reply_router.ts";
 import type { RemoteLatency } from "./remote_latency.ts";
 import { setRequestInfo } from "./request_info.ts";
 import { ImportSubscription } from "./import_subscription.ts";
-import { isInbox } from "../../../protocol/provenance.ts";
+import { beyond, isInbox } from "../../../protocol/provenance.ts";
 
 export interface ServiceHost {
   readonly delivery: Delivery;
@@ -78,7 +78,9 @@ export class ServiceImport implements Target {
   deliver(subscription: NatsSubscription, message: Message, trace?: Trace): boolean {
     // A message from a route has already been forwarded by its server.
     if (message.origin === undefined || this.#busy) return false;
-    if (message.isServerReply && !isInbox(message.subjectText)) return false;
+    if (message.isServerReply && message.provenance?.sender === undefined && !isInbox(message.subjectText)) {
+      return false;
+    }
     const local = this.#localSubject(subscription, message.subjectText);
     const outwards = this.#outwards(local);
     const subject = this.#exporter.map?.(outwards) ?? outwards;
@@ -94,6 +96,7 @@ export class ServiceImport implements Target {
     if (isSent && !message.hasReply) this.#replies.notWanted(message, requester);
     const request = readdressed(message, latin1Bytes(subject), reply);
     request.crossed = true;
+    request.provenance = beyond(message.provenance);
     request.requester = requester;
     setRequestInfo(request, requester);
     const { name, cache } = this.#exporter;

@@ -7,6 +7,7 @@ import {
   namesOf,
   wantedThere,
 } from "../../../protocol/accounts/imports_exports.ts";
+import { beyond } from "../../../protocol/provenance.ts";
 import { latin1Bytes } from "../../wire/frames.ts";
 import type { Account, Carrier, Crossing, InterestListener, ServerLink, Trace } from "../delivery/mod.ts";
 import type { Message } from "../messages/message.ts";
@@ -68,6 +69,7 @@ export class StreamImporter implements Target {
     // Service requests are not imported as streams, because they could return to the account that they came from.
     if (message.crossed) return false;
     const imported = readdressed(message, latin1Bytes(this.#stream.inwards(subject)));
+    imported.provenance = beyond(message.provenance);
     return this.#give(imported, trace?.enterStream(this.#stream.crossing, shadow, imported) ?? UNTRACED);
   }
 }

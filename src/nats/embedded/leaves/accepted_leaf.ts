@@ -195,7 +195,7 @@ export class AcceptedLeaf extends Leaf {
       maxPayload: Infinity,
       userLimits: limits,
       isIsolated: this.#port.isolates || connect.wantsIsolation,
-      rights: LeafRights.ofUser(rules, this.server.clock),
+      rights: LeafRights.ofUser(admission.user, rules, this.server.clock),
       incoming: new SubjectFilter(rules?.publish ?? {}, {
         deny: [...own, ...deniedInDomain(rules?.publish, account.domainPrefix)],
       }),

@@ -17,6 +17,8 @@ const WELCOME_TIMEOUT: Millis = 10_000;
 /** What a dialed connection needs from its dialer. */
 export interface LeafDial {
   /** The local account that is connected. */
+  /** The configured addresses, without credentials. */
+  readonly name: string;
   readonly account: Account;
   readonly isHub: boolean;
   readonly isIsolated: boolean;
@@ -98,7 +100,7 @@ export class DialedLeaf extends Leaf {
       takesProvenance,
       maxPayload,
       isIsolated: this.#dial.isIsolated,
-      rights: LeafRights.ofRemote(denyImports, denyExports, this.server.clock),
+      rights: LeafRights.ofRemote(this.#dial.name, denyImports, denyExports, this.server.clock),
       incoming: new SubjectFilter(subscribe, denyImports, { deny: own }),
       outgoing: new SubjectFilter(publish, denyExports, { deny: [...own, ...this.server.options.unexported ?? []] }),
     });

@@ -2,6 +2,7 @@
 import { type ByteText, byteText, NO_BYTES } from "../../../protocol/bytes/byte_text.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
 import type { LeafDrop } from "../../../ports/leaf_links.ts";
+import { beyond } from "../../../protocol/provenance.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { latin1Bytes, PING, PONG, quoted, readable, textOf, utf8 } from "../../wire/frames.ts";
 import { refusalOfArguments } from "../../wire/parse_fault.ts";
@@ -25,7 +26,7 @@ import { isStoredMessageReply, largestReply } from "./large_replies.ts";
 import type { LeafHost } from "./leaf_host.ts";
 import { LeafKeepalive } from "./leaf_keepalive.ts";
 import type { LeafLink } from "./leaf_link.ts";
-import { LeafRights, publishedSubjectOf } from "./leaf_rights.ts";
+import { LeafRights } from "./leaf_rights.ts";
 import type { LeafView } from "./leaf_table.ts";
 import { SubjectFilter } from "./subject_filter.ts";
 import { AnnouncedInterest } from "./announced_interest.ts";
@@ -238,7 +239,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (this.#rights.mayReceive(message)) return true;
     // A mirror or source beyond the connection stops at this message, so the log must give the reason.
     this.server.violations.error(() =>
-      `${this} - Subscription Violation - Subject ${readable(quoted(publishedSubjectOf(message)))}`
+      `${this} - Subscription Violation - Subject ${readable(quoted(message.publishedText))}`
     );
     return false;
   }
@@ -247,10 +248,15 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     return this.#settings?.traces === true && this.#settings.headers;
   }
 
-  send(_account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
+  send(account: string, message: Message, queues: readonly string[], isTraced = false): boolean {
     if (message.headerSize > 0 && !isTraced) message = untraced(message);
     const { headers, maxPayload, takesProvenance } = this.#settings!;
-    if (this.closed || !this.permits(message)) return false;
+    if (this.closed) return false;
+    if (!this.permits(message)) {
+      const refusal = this.#rights.takeRefusal(message);
+      if (refusal !== undefined) this.send(account, refusal, []);
+      return false;
+    }
     if (message.size > maxPayload) {
       this.server.violations.error(() =>
         `${this} - A message of ${message.size} bytes on ${readable(quoted(message.subjectText))} is left out: ` +
@@ -261,7 +267,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     }
     const { maxPending } = this.server.limits;
     if (!this.#fits(message.size, maxPending)) return false;
-    if (takesProvenance) writeProvenance(this.outbox, message);
+    if (takesProvenance) writeProvenance(this.outbox, message, beyond(message.provenance, this.#rights.zone));
     const isShared = this.server.peerOutput.shares(this.outbox, message.size - message.headerSize);
     writePeerMessage(this.outbox, VERBS, message, queues, headers, isShared);
     this.received(message.size);
@@ -347,6 +353,8 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     if (!message.read(parser, 0, parser.verb === Verb.LeafHeaderMessage)) {
       return this.closeForViolation(refusalOfArguments(parser, "Bad or Missing Reply Indicator"));
     }
+    // The peer's zones are not this side's.
+    message.provenance = beyond(message.provenance);
     const size = message.payloadEnd - message.payloadStart;
     if (size > this.#maxPayload) {
       if (!isStoredMessageReply(message)) {
@@ -358,7 +366,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.published(size);
     if (!this.mayHear(message)) return this.#violated(message.subjectText);
     const local = mapped(message, account);
-    if (!this.#rights.maySend(local, local !== message)) return this.#violated(publishedSubjectOf(local));
+    if (!this.#rights.maySend(local, local !== message)) return this.#violated(local.publishedText);
     this.#rights.restrict(local);
     let sent = this.#rights.checkDestinations(local, account.domainPrefix);
     if (typeof sent === "string") return this.#refuseDestination(account.name, local, sent);
@@ -386,7 +394,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
 
   #refuseDestination(account: string, request: Message, refusal: ByteText): void {
     this.server.violations.error(() => `${this} - Publish Violation - ${readable(refusal)}`);
-    if (request.awaitsServer) this.send(account, refusalReply(request, refusal), []);
+    if (request.awaitsServer) this.send(account, refusalReply(request.replyText, refusal), []);
   }
 
   #violated(subject: ByteText): void {

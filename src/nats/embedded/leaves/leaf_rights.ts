@@ -9,6 +9,8 @@ import { checkDestinations, DenyList, Permissions } from "../security/mod.ts";
 import { OWN_JETSTREAM } from "./subject_filter.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ByteText } from "../../../protocol/bytes/byte_text.ts";
+import { linkZone, type Zone } from "../../../protocol/reach.ts";
+import { JETSTREAM_API } from "../subjects/mod.ts";
 import { replyFrom } from "../../../protocol/provenance.ts";
 
 /** The inboxes of clients, mirrors and sources. What arrives there was requested by this side. */
@@ -22,33 +24,41 @@ export class LeafRights {
   /** For the destinations that the peer names; `undefined` if it is not restricted. */
   readonly #permissions: Permissions | undefined;
 
+  /** The zone beyond the connection. */
+  readonly zone: Zone;
+
   /** The rights of the user that the peer has logged in as. They restrict the peer, not what this side requests. */
-  static ofUser(rules: PermissionRules | undefined, clock: Clock): LeafRights {
-    return new LeafRights(rules?.publish, rules?.subscribe, false, clock);
+  static ofUser(user: string, rules: PermissionRules | undefined, clock: Clock): LeafRights {
+    return new LeafRights(`user ${user}`, rules?.publish, rules?.subscribe, false, clock);
   }
 
   /** A remote's `deny_imports` and `deny_exports`. They restrict this side's clients too. */
-  static ofRemote(imports: SubjectRules, exports: SubjectRules, clock: Clock): LeafRights {
-    return new LeafRights(imports, exports, true, clock);
+  static ofRemote(urls: string, imports: SubjectRules, exports: SubjectRules, clock: Clock): LeafRights {
+    return new LeafRights(`remote ${urls}`, imports, exports, true, clock);
   }
 
   /** For a connection whose handshake is in progress. */
-  static readonly ALL: LeafRights = new LeafRights({}, {}, false, undefined);
+  static readonly ALL: LeafRights = new LeafRights("", {}, {}, false, undefined);
 
   /** Denying all of JetStream's subjects is the usual way to separate two domains, and leaves access by domain open. */
   private constructor(
+    identity: string,
     publish: SubjectRules = {},
     subscribe: SubjectRules = {},
     restrictsReaders: boolean,
     clock: Clock | undefined,
   ) {
-    const listOf = (entries: readonly string[] = []) =>
-      DenyList.forEveryGroup(entries.filter((entry) => !OWN_JETSTREAM.includes(entry)));
-    this.#incoming = listOf(publish.deny);
-    this.#outgoing = listOf(subscribe.deny);
+    const deniedOf = ({ deny = [] }: SubjectRules) => deny.filter((entry) => !OWN_JETSTREAM.includes(entry));
+    this.zone = linkZone(identity);
+    this.#incoming = DenyList.forEveryGroup(deniedOf(publish));
+    this.#outgoing = DenyList.forEveryGroup(deniedOf(subscribe));
     this.#restrictsReaders = restrictsReaders;
     const isRestricted = [publish.allow, publish.deny, subscribe.deny].some((entries = []) => entries.length > 0);
-    this.#permissions = isRestricted && clock ? new Permissions({ publish, subscribe }, clock) : undefined;
+    const rules = {
+      publish: { ...publish, deny: publish.deny?.filter((entry) => entry !== `${JETSTREAM_API}>`) ?? [] },
+      subscribe: { ...subscribe, deny: deniedOf(subscribe) },
+    };
+    this.#permissions = isRestricted && clock ? new Permissions(rules, clock) : undefined;
   }
 
   /** Whether the peer may receive the message. */
@@ -59,7 +69,13 @@ export class LeafRights {
 
   /** Returns the peer's message to pass on, or why the subjects that it names are refused. */
   checkDestinations(message: Message, domainPrefix: ByteText): Message | ByteText {
-    return this.#permissions === undefined ? message : checkDestinations(this.#permissions, message, domainPrefix);
+    if (this.#permissions === undefined && message.headerSize === 0) return message;
+    return checkDestinations({ permissions: this.#permissions, domainPrefix, link: this.zone }, message);
+  }
+
+  /** Returns the error for the peer, if the message is the withheld reply to one of its requests. */
+  takeRefusal(message: Message): Message | undefined {
+    return this.#permissions?.requests?.takeRefusal(message);
   }
 
   /** Whether the peer may send the message, which has been mapped if `isMapped`. */
@@ -75,11 +91,6 @@ export class LeafRights {
   /** Keeps a denied payload of the peer from this side's clients. Any client can name the inbox of a mirror. */
   restrict(message: Message): void {
     if (!this.#restrictsReaders || !this.#incoming.withholdsPayload(message)) return;
-    message.provenance = { ...replyFrom("", publishedSubjectOf(message)), kind: "internal" };
+    message.provenance = { ...replyFrom("", message.publishedText), kind: "internal" };
   }
-}
-
-/** For the log: the subject under which the payload was published. */
-export function publishedSubjectOf(message: Message): ByteText {
-  return message.isRenamed ? message.shownText : message.provenance?.sources[0] ?? message.subjectText;
 }

@@ -182,6 +182,7 @@ export class RemoteHub {
     this.#peer = peer;
     const { account, isHub = false, denyImports = [], denyExports = [], login } = this.options;
     const session = new DialedLeaf(link, this.#host, this.#board, {
+      name: this.#urls.map(nameOf).join(),
       account: this.#host.accountOf(account),
       ...{ isHub, isQuiet: this.#isQuiet, compression: this.options.compression ?? DEFAULT_COMPRESSION },
       denyImports: { deny: denyImports },

@@ -5,6 +5,8 @@ import { textOf } from "../../wire/frames.ts";
 import type { Provenance } from "../../../protocol/provenance.ts";
 
 const none = new Uint8Array(0);
+const STATUS_AT = "NATS/1.0".length;
+const SPACE = 32;
 
 /**
  * Reused for every message of one publisher. All offsets but the payload's are in `buffer`; the payload may be elsewhere.
@@ -71,6 +73,11 @@ export class Message {
     return this.hasReply && this.provenance?.kind !== "muted";
   }
 
+  /** Whether its header block has a status, as in `NATS/1.0 100`. */
+  get hasStatus(): boolean {
+    return this.headerSize > STATUS_AT && this.payload[this.payloadStart + STATUS_AT] === SPACE;
+  }
+
   get hasReply(): boolean {
     return this.replyEnd > this.replyStart;
   }
@@ -90,6 +97,10 @@ export class Message {
   /** As {@link subjectText}, for the subject that recipients see of a message that {@link isRenamed}. */
   get shownText(): ByteText {
     return textOf(this.buffer, this.shownStart, this.shownEnd);
+  }
+  /** The subject under which the payload was published, or a pattern of it. */
+  get publishedText(): ByteText {
+    return this.isRenamed ? this.shownText : this.provenance?.sources[0] ?? this.subjectText;
   }
   /** As {@link subjectText}; empty without a reply subject. */
   get replyText(): ByteText {

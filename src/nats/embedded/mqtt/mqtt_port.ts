@@ -221,10 +221,18 @@ export class MqttPort implements MqttHost, ClientPort {
   }
 
   tap(account: string, handler: (message: MqttMessage, isServerReply: boolean) => boolean): AccountTap {
-    const { delivery, serverId } = this.#deps.server;
+    const { clock, delivery, serverId } = this.#deps.server;
     const scope = `${this.#deps.clusterName() ?? serverId} ${this.options.group}`;
     const { names } = this;
-    return new Tap({ account: this.#deps.account(account), delivery, names, id: this.uniqueId(), scope, handler });
+    return new Tap({
+      account: this.#deps.account(account),
+      clock,
+      delivery,
+      names,
+      id: this.uniqueId(),
+      scope,
+      handler,
+    });
   }
 
   /** Closes the connections while the broker still runs, so that their wills and acks need not wait for a timeout. */

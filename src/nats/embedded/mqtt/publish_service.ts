@@ -8,7 +8,7 @@ import type { Account, Delivery } from "../delivery/mod.ts";
 import type { Message } from "../messages/message.ts";
 import { ACKS, NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
-import { hasStatus, publishRaw, type Sender } from "./raw_messages.ts";
+import { publishRaw, type Sender } from "./raw_messages.ts";
 import { REPLY } from "../../../protocol/provenance.ts";
 
 /** A consumer delivers a refused message again after a second. */
@@ -54,7 +54,7 @@ export class PublishService implements Target {
     const reply = (text: string) =>
       publishRaw(this, to, encoder.encode(text), { reply: "", headers: NOTHING, provenance });
     // A consumer's flow control needs an empty reply.
-    if (hasStatus(message)) return (clock.soon(() => reply("")), true);
+    if (message.hasStatus) return (clock.soon(() => reply("")), true);
     const isAck = isFeed && message.replyText.startsWith(ACKS);
     const requested = this.#messageOf(message, isFeed);
     const done = (result: NatsPublishResult) =>

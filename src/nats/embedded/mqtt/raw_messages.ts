@@ -5,9 +5,6 @@ import type { Account, Delivery, Interested } from "../delivery/mod.ts";
 import { Message } from "../messages/message.ts";
 
 /** In a header block, a status follows `NATS/1.0` after a space. */
-const STATUS_AT = 8;
-const SPACE = 32;
-
 const encoder = new TextEncoder();
 
 export interface Sender {
@@ -36,8 +33,4 @@ export function publishRaw(
   message.provenance = provenance;
   message.origin = sender;
   sender.delivery.fromClient(sender.account.name, recipients, message);
-}
-
-export function hasStatus({ headerSize, payload, payloadStart }: Message): boolean {
-  return headerSize > STATUS_AT && payload[payloadStart + STATUS_AT] === SPACE;
 }

@@ -3,7 +3,7 @@
  * reasons: a group gets a message once, however many of its patterns match, and a publisher can leave it out on other
  * servers too. A deposed leader and its successor would otherwise deliver each other's messages again.
  */
-import type { Cancel } from "../../../ports/clock.ts";
+import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { AccountTap, ReachedStream, StreamWatch } from "../../../ports/mqtt.ts";
 import { bytesOf, byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import { base64Of } from "../../../protocol/bytes/bytes.ts";
@@ -12,10 +12,11 @@ import type { Account, Delivery, Interested } from "../delivery/mod.ts";
 import type { Message } from "../messages/message.ts";
 import { NatsSubscription, type Target } from "../subjects/mod.ts";
 import type { Names } from "./names.ts";
-import { hasStatus, publishRaw, type Sender } from "./raw_messages.ts";
+import { publishRaw, type Sender } from "./raw_messages.ts";
 import { type Arrival, reachedStreams, watchingGuard } from "./reached_streams.ts";
 
 export interface TapDependencies extends Sender {
+  readonly clock: Pick<Clock, "now">;
   readonly names: Names;
   /** Unique among all servers. */
   readonly id: string;
@@ -105,11 +106,15 @@ export class Tap implements AccountTap, Target {
     const { buffer, payload, payloadStart, payloadEnd, headerSize } = message;
     const { names, handler } = this.#deps;
     const subject = names.ofSubjectBytes(buffer.subarray(message.subjectStart, message.subjectEnd))?.subject;
-    if (subject === undefined || hasStatus(message) || isReservedSubject(subject) || subject.startsWith(this.inbox)) {
+    if (subject === undefined || message.hasStatus || isReservedSubject(subject) || subject.startsWith(this.inbox)) {
       return false;
     }
     // The broker passes a reply on to its requester, but no MQTT client can request stored messages.
     const isReply = message.isServerReply;
+    if (isReply && message.provenance?.sender !== undefined) {
+      this.delivery.withheld.count(message, this.account.name, "", this.#deps.clock.now());
+      return false;
+    }
     if (isReply && (message.isRenamed || message.provenance?.sources.length !== 0)) return false;
     const body = payload.slice(payloadStart + headerSize, payloadEnd);
     const properties = fromNats({

@@ -23,7 +23,7 @@ export class PeerMessage extends Message {
 
   /** Takes the line that describes the next message. */
   expect(parser: FrameParser): void {
-    this.#nextProvenance = readProvenance(parser);
+    this.#nextProvenance = readProvenance(parser, this.#nextProvenance);
   }
 
   /** Whether another server tracks the reply's latency: the reply subject ends in `.T`. */

@@ -259,7 +259,7 @@ export abstract class Route extends Session<RouteHost> implements ServerLink, Ro
       this.close("Slow Consumer (Pending Bytes)");
       return false;
     }
-    if (this.peer?.takesProvenance === true) writeProvenance(this.outbox, message);
+    if (this.peer?.takesProvenance === true) writeProvenance(this.outbox, message, message.provenance);
     writePeerMessage(
       this.outbox,
       this.#verbsFor(account, message.leafCluster),

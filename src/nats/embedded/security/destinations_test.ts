@@ -12,7 +12,10 @@ const RULES = {
 };
 
 function outcomeOf(...parts: Parameters<typeof builtMessage>): string | undefined {
-  const result = checkDestinations(new Permissions(RULES, new VirtualClock()), builtMessage(...parts), text(""));
+  const result = checkDestinations(
+    { permissions: new Permissions(RULES, new VirtualClock()), domainPrefix: text("") },
+    builtMessage(...parts),
+  );
   if (typeof result === "string") return /not (publish|read)/.exec(result)?.[0];
   return headerText(result).includes("Clients-Only") ? "clients only" : result.provenance?.kind ?? "passed";
 }
@@ -46,9 +49,9 @@ Deno.test("a consumer or a stream sends only where its creator could", () => {
     ["X", { deliver_subject: "_INBOX.b" }, "passed"],
     ["X", { deliver_subject: "write.a" }, "passed"],
     ["X", { deliver_subject: "read.a" }, "clients only"],
-    ["X", { deliver_subject: "other" }, "not publish"],
+    ["X", { deliver_subject: "other" }, "clients only"],
+    ["X", { deliver_subject: "read.no" }, "not publish"],
     ["X", { deliver_subject: "$MQTT.a" }, "not publish"],
-    ["OWN", { deliver_subject: "other" }, "clients only"],
     ["X", letters("write.a", "read.a"), "passed"],
     ["X", letters("read.a", "read.a"), "not publish"],
     ["X", letters("write.a", "read.*"), "not read"],
@@ -56,5 +59,5 @@ Deno.test("a consumer or a stream sends only where its creator could", () => {
   for (const [stream, config, expected] of cases) {
     assert.equal(request(`CONSUMER.CREATE.${stream}`, { config }), expected, JSON.stringify(config));
   }
-  assert.equal(request("STREAM.UPDATE.X", { republish: { dest: "other.>" } }), "not publish");
+  assert.equal(request("STREAM.UPDATE.X", { republish: { dest: "*.no" } }), "not publish");
 });

@@ -28,4 +28,5 @@ export { ProxyAuthorization } from "./proxy_authorization.ts";
 export { loadVerifier, type Verifier } from "./nkeys.ts";
 export { newServerKey, type ServerKey } from "./server_key.ts";
 export { SERVICE_ERROR, withoutSecrets } from "./redaction.ts";
-export { checkDestinations, refusalOfSchedule, refusalReply } from "./destinations.ts";
+export { checkDestinations, refusalOfSchedule } from "./destinations.ts";
+export { refusalReply } from "./payload_requests.ts";

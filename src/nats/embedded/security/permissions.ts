@@ -6,6 +6,8 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { SubjectAccess } from "../../../protocol/subjects/topic_rules.ts";
 import { covers, type NatsSubscription, splitEntry, wireEntries, withoutDomain } from "../subjects/mod.ts";
 import { DenyList, requestedSubjectOf } from "./deny_list.ts";
+import { PayloadRequests } from "./payload_requests.ts";
+import { ANY_SUBJECT } from "../../../protocol/provenance.ts";
 import type { Message } from "../messages/message.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { PermissionRules } from "../embedded_nats_options.ts";
@@ -38,6 +40,8 @@ export class Permissions {
   readonly rules: PermissionRules;
   /** The rules as the user is told them. */
   readonly shown: PermissionRules;
+  /** Absent if no payload is denied. */
+  readonly requests: PayloadRequests | undefined;
   readonly #clock: Clock;
   readonly #publishAllow: readonly ByteText[] | undefined;
   readonly #publishDeny: DenyList;
@@ -64,6 +68,7 @@ export class Permissions {
     const subscribe = wireEntries(rules.subscribe?.allow).map(splitEntry);
     this.#subscribeAllow = subscribe.length > 0 ? subscribe : undefined;
     this.#subscribeDeny = new DenyList(rules.subscribe?.deny);
+    this.requests = this.#subscribeDeny.overlaps(ANY_SUBJECT) ? new PayloadRequests() : undefined;
     this.#ordered = rules.ordered && new AccessList(rules.ordered);
     this.#replies = rules.responses === undefined ? undefined : new Map();
     this.#maxReplies = rules.responses?.max ?? 1;
@@ -107,8 +112,16 @@ export class Permissions {
   /** As {@link mayPublishTo}, for every subject that matches the pattern. */
   mayPublishToAll(pattern: ByteText, domainPrefix: ByteText): boolean {
     if (!hasWildcard(pattern)) return this.mayPublishTo(pattern, domainPrefix);
-    return (this.#publishAllow?.some((entry) => covers(entry, pattern)) ?? true) &&
-      !this.#publishDeny.overlaps(pattern);
+    const alias = withoutDomain(pattern, domainPrefix);
+    const applies = (entry: ByteText) => covers(entry, pattern) || (alias !== undefined && covers(entry, alias));
+    return (this.#publishAllow?.some(applies) ?? true) && !this.deniesPublishing(pattern) &&
+      (alias === undefined || !this.deniesPublishing(alias));
+  }
+
+  /** Whether a deny line forbids publishing to some subject that matches the pattern. */
+  deniesPublishing(pattern: ByteText): boolean {
+    const inner = pattern.startsWith(MQTT_PUBLISH_PREFIX) ? sliceBytes(pattern, MQTT_PUBLISH_PREFIX.length) : undefined;
+    return this.#publishDeny.overlaps(pattern) || (inner !== undefined && this.#publishDeny.overlaps(inner));
   }
 
   /** Whether the user may subscribe to the subject, if only in some queue group. */
@@ -161,6 +174,11 @@ export class Permissions {
   /** As {@link denies}, for some subject that matches the pattern. */
   deniesSome(pattern: ByteText): boolean {
     return hasWildcard(pattern) ? this.#subscribeDeny.overlaps(pattern) : this.denies(pattern, undefined);
+  }
+
+  /** As {@link denies}, for every subject that matches the pattern. */
+  deniesAll(pattern: ByteText): boolean {
+    return this.#subscribeDeny.covers(pattern);
   }
 
   /** Returns the patterns that the deny list withholds from a subscriber. */

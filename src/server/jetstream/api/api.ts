@@ -23,7 +23,7 @@ import {
   type ApiError,
   ApiErrors,
   badRequest,
-  CLIENTS_ONLY_HEADER,
+  grantedReach,
   internalError,
   invalidJson,
   JsonFields,
@@ -47,6 +47,7 @@ import { RequestsInFlight } from "./requests_in_flight.ts";
 import { identityHeaders, identityIn } from "../mirror/stream_identity.ts";
 import { sendStatus } from "../statuses.ts";
 import { TurnQueue } from "../../../ports/time_slices.ts";
+import type { Reach } from "../../../protocol/reach.ts";
 import { replyFrom } from "../../../protocol/provenance.ts";
 import { byteTextOf } from "../../../protocol/bytes/byte_text.ts";
 import { NoMemory } from "../../memory/mod.ts";
@@ -87,8 +88,8 @@ export interface ApiRequest {
   readonly client?: object | undefined;
   /** Unknown fields are ignored. */
   readonly isLenient?: boolean | undefined;
-  /** The requester may not publish to the destination in its configuration. */
-  readonly isClientsOnly?: boolean;
+  /** What the requester may grant to the destination in its configuration. */
+  readonly reach?: Reach;
   /** The value of `Nats-Stream-Identity`. */
   readonly streamIdentity?: string | undefined;
 }
@@ -278,7 +279,7 @@ export class Api {
       client,
       streamIdentity: headers === "" ? undefined : identityIn(headers),
       isLenient: this.#deps.isLenient,
-      isClientsOnly: headers !== "" && headers.includes(`\n${CLIENTS_ONLY_HEADER}:`),
+      reach: headers === "" ? undefined : grantedReach(headers),
     };
     const rejection = route?.isWellFormed === true
       ? payloadRejection(size, text) ?? levelRejection(headers, route.operation, text)

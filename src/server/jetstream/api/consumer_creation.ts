@@ -5,6 +5,7 @@ import {
   ApiErrors,
   changedByLimits,
   type ConsumerConfig,
+  destinationSetting,
   extendedSettingOf,
   invalidConsumer,
   isCopying,
@@ -13,9 +14,10 @@ import {
   ORDER_NEEDS_INDEX,
   parseApiTime,
   pauseLeft,
+  reachOf,
   refusalOfConsumerNames,
   refusalToChangeConsumer,
-  withAudience,
+  withReach,
 } from "../../../protocol/jetstream/mod.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import { generatedConsumerName } from "../../../protocol/jetstream/unique_names.ts";
@@ -85,7 +87,7 @@ export function createConsumer(
     const createFrom = (read: ConsumerConfig | ApiError) => {
       const config = isApiError(read) ? read : withinLimits(deps, channel, read, given);
       if (isApiError(config)) return config;
-      const asked = { name, action, config: withAudience(config, request.isClientsOnly === true) };
+      const asked = { name, action, config: withReach(config, request.reach) };
       if (config.direct !== true && config.sourcing !== true) return createOn(deps, channel, asked);
       const identity = identityOf(channel.stream);
       if ((request.streamIdentity || identity) !== identity) return identityMismatch(identity);
@@ -204,20 +206,21 @@ async function createOrUpdate(deps: ConsumerDependencies, channel: StreamChannel
   const pause = present === undefined ? askedPause : present.config.pause_until;
   const reset = present?.config.reset_seq;
   const config: ConsumerConfig = {
-    ...settings,
+    ...withReach(settings, reachOf(settings), present?.config),
     name,
     ...(pause === undefined ? {} : { pause_until: pause }),
     ...(reset === undefined ? {} : { reset_seq: reset }),
   };
   if (present === undefined && asked.action === "update") return ApiErrors.consumerMissing;
   if (present !== undefined) {
-    if (isSameConsumer(present.config, config)) {
+    const isSame = isSameConsumer(present.config, config);
+    if (isSame && destinationSetting(present.config) === destinationSetting(config)) {
       // A repeated request may find the consumer of an earlier one whose records are still waiting.
       await deps.recorder.policy.whenResumed(channel.name);
       const isDeleted = deps.machine.state.channels.get(channel.name) !== channel;
       return isDeleted ? ApiErrors.streamNotFound : infoOf(deps, channel, present);
     }
-    if (asked.action === "create") return ApiErrors.consumerExists;
+    if (!isSame && asked.action === "create") return ApiErrors.consumerExists;
   }
   return withDisjointFilters(deps, channel, config, () => setConsumer(deps, channel, name, config));
 }

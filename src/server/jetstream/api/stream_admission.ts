@@ -14,7 +14,7 @@ import {
   readStreamConfigInSteps,
   settingOfNewerRelease,
   type StreamConfig,
-  withAudience,
+  withReach,
 } from "../../../protocol/jetstream/mod.ts";
 import { type ServerLimits, withinWindowLimit } from "../../../protocol/jetstream/server_limits.ts";
 import type { Millis } from "../../../protocol/units.ts";
@@ -66,7 +66,7 @@ export async function admitStream(
   };
   const unlimited = await read(Infinity);
   if (isApiError(unlimited)) return unlimited;
-  const recorded = withAudience(unlimited, request.isClientsOnly === true);
+  const recorded = withReach(unlimited, request.reach, configOf(name));
   const isDefaultWindow = !new JsonFields(given).whole("duplicate_window");
   const requested = withinWindowLimit(deps.serverLimits ?? {}, recorded, isDefaultWindow);
   if (isApiError(requested)) return requested;

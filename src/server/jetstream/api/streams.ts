@@ -7,12 +7,15 @@ import {
   type ApiError,
   ApiErrors,
   channelOf,
+  destinationSetting,
   invalidStream,
   isSameStream,
+  reachOf,
   refusalToChange,
   STREAM_CHANNEL_PREFIX,
   type StreamConfig,
   streamNotDeleted,
+  withReach,
 } from "../../../protocol/jetstream/mod.ts";
 import type { Operation, SetStream } from "../../../protocol/operations/operations.ts";
 import { isLoading } from "../../../protocol/operations/load_operations.ts";
@@ -224,7 +227,10 @@ async function create(deps: StreamDependencies, request: ApiRequest): Promise<Ap
   const { name } = config;
   const present = findStream(deps.machine, request);
   if (present !== undefined) {
-    return isSameStream(present.stream.config, config) ? createdInfo(deps, request) : ApiErrors.streamExists;
+    const stored = present.stream.config;
+    if (!isSameStream(stored, config)) return ApiErrors.streamExists;
+    if (destinationSetting(stored) === destinationSetting(config)) return createdInfo(deps, request);
+    return await set(deps, withReach(stored, reachOf(config)), present.name, false) ?? createdInfo(deps, request);
   }
   if (formsCycle(state, config)) return invalidStream("detected cycle");
   const place = allSupport(deps.journal, Feature.indexedLiterals) ? channelNameFor(state, config) : channelOf(config);

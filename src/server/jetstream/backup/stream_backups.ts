@@ -5,7 +5,7 @@ import {
   checkLoad,
   isLiteralSubject,
   restoreFailed,
-  withAudience,
+  withReach,
 } from "../../../protocol/jetstream/mod.ts";
 import { isReservedDestination } from "../../../protocol/subjects/reserved_subjects.ts";
 import { type ApiOperations, type ApiReply, type ApiRequest, fieldsOf, isApiError } from "../api/api.ts";
@@ -82,7 +82,7 @@ export class StreamBackups {
   async #restore(request: ApiRequest): Promise<ApiReply> {
     const checked = checkLoad(fieldsOf(request).value("config"), [], request.isLenient);
     if (isApiError(checked)) return checked;
-    const config = withAudience(checked.config, request.isClientsOnly === true);
+    const config = withReach(checked.config, request.reach);
     if (config.name !== request.names[0]) return ApiErrors.streamMismatch;
     await this.#loader.deleteAbandoned();
     const refusal = this.#loader.refusalOf(config);

@@ -2,6 +2,7 @@
 import { type Cancel, type Clock, nextMultiple } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { MILLISECOND, provenanceOf } from "../../../protocol/jetstream/mod.ts";
+import type { Provenance } from "../../../protocol/provenance.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { ackCapacity, type Consumer } from "../../../streaming/mod.ts";
 import { FlowWindow } from "./flow_window.ts";
@@ -49,6 +50,8 @@ export class PushReceivers implements Receivers {
   #flowRequestedAt = -1;
   /** When a message or a heartbeat was last sent, or the subscriber appeared. */
   #sentAt: Millis = 0;
+  /** An update replaces the configuration. */
+  #recent: { readonly config: Consumer["config"]; readonly provenance: Provenance } | undefined;
 
   constructor(deps: PushDependencies) {
     this.#deps = deps;
@@ -87,7 +90,7 @@ export class PushReceivers implements Receivers {
 
   send(message: OutgoingMessage, now: Millis): boolean {
     if (!this.isActive() || this.#isStalled) return false;
-    if (!message.sendTo(this.lastSubject, "", provenanceOf(this.#consumer.config))) return false;
+    if (!message.sendTo(this.lastSubject, "", this.#provenance)) return false;
     this.#sentAt = now;
     if (this.#consumer.config.flow_control !== true) return true;
     if (this.#window.sent(Math.max(message.size, this.#leastWeight))) this.#requestFlowReply();
@@ -169,7 +172,15 @@ export class PushReceivers implements Receivers {
   }
 
   #sendStatus(status: string, headers: Readonly<Record<string, number | string>>, reply?: Uint8Array): void {
-    sendStatus(this.#bus, this.lastSubject, status, headers, reply, provenanceOf(this.#consumer.config));
+    sendStatus(this.#bus, this.lastSubject, status, headers, reply, this.#provenance);
+  }
+
+  get #provenance(): Provenance {
+    const { config, name, sub: { channel } } = this.#consumer;
+    if (this.#recent?.config !== config) {
+      this.#recent = { config, provenance: provenanceOf(config, channel.name, channel.stream.config.name, name) };
+    }
+    return this.#recent.provenance;
   }
 
   get #isStalled(): boolean {

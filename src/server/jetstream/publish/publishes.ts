@@ -9,6 +9,7 @@ import {
   MAX_HEADER_BYTES,
   notStored,
   type PublishConditions,
+  reachOf,
   readPublishConditions,
   refusalHeaders,
 } from "../../../protocol/jetstream/mod.ts";
@@ -137,7 +138,7 @@ export class StreamPublishes implements PlainReplies {
     const { subjects, subject_transform: transform, republish } = config;
     const { fixedSubject } = contents!;
     const isExact = known !== undefined && appliesTo(machine, known.stream, Feature.byteTransforms);
-    const settings = JSON.stringify([subjects, transform, republish, fixedSubject, isExact]);
+    const settings = JSON.stringify([subjects, transform, republish, reachOf(config), fixedSubject, isExact]);
     if (previous?.settings === settings) return;
     const transformSetting = transform && JSON.stringify([transform, isExact]);
     // Request keys cover what is stored, and the leader may have applied either setting to a buffered publish.
@@ -158,7 +159,7 @@ export class StreamPublishes implements PlainReplies {
       buffered: { keyOf: (message) => keyOf(endpoint, message), replay: (message) => this.#admit(channel, message) },
       transform: transform && new SubjectRewriting(transform, isExact),
       draws: machine.isClustered ? undefined : { count: 0 },
-      republish: republish && new Republishing(bus, config, republish, isExact),
+      republish: republish && new Republishing(bus, channel, config, republish, isExact),
     };
     this.#endpoints.set(channel, endpoint);
     endpoint.subscriptions.handler = (message) => this.#receive(channel, endpoint, message);

@@ -97,10 +97,10 @@ export class Republishing {
   readonly #headersOnly: boolean;
   readonly #parts = new MessageParts();
 
-  constructor(bus: MessageBus, config: StreamConfig, rule: RepublishRule, isExact: boolean) {
+  constructor(bus: MessageBus, channel: string, config: StreamConfig, rule: RepublishRule, isExact: boolean) {
     this.#bus = bus;
     this.#stream = config.name;
-    this.#provenance = provenanceOf(config);
+    this.#provenance = provenanceOf(config, channel, config.name);
     this.#rewriting = new SubjectRewriting(rule, isExact);
     this.#headersOnly = rule.headers_only === true;
   }
@@ -146,6 +146,7 @@ export function republishStored(
   if (stream?.config.republish === undefined || outcome.kind !== "published") return;
   const republishing = new Republishing(
     bus,
+    channel.name,
     stream.config,
     stream.config.republish,
     appliesTo(machine, channel.stream, Feature.byteTransforms),
