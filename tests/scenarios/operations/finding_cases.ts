@@ -300,6 +300,21 @@ export const FINDING_CASES: Record<FindingCode, FindingCase> = {
   },
   source_unidentified: { remedy: /STREAM.INFO/, run: ofSource({}, { isUnidentified: true }) },
   source_unverified: { alert, remedy: /server source reset ALL O"/, run: ofSource({}, { unverified: 4 }) },
+  withheld: {
+    config: `no_auth_user: a, authorization { users: [
+      { user: a, password: p }, { user: owner, password: p, permissions: { publish: "$JS.API.STREAM.*.S" } }
+    ] }`,
+    alert,
+    remedy: /"nats stream edit S --description/,
+    async *run(site) {
+      const settings = { republish: { src: "s.a", dest: "audit" } };
+      await api(site, "STREAM.CREATE.AUDIT", { name: "AUDIT", subjects: ["audit"] });
+      const owner = await site.leader!.nats({ user: "owner", pass: "p" });
+      yield void await owner.api("STREAM.CREATE.S", { name: "S", subjects: ["s.*"], ...settings });
+      yield void await publish(site);
+      yield void await setStream(site, settings);
+    },
+  },
   queue_full: {
     mqtt: "max_queued_messages: 2",
     alert: "StreamingMqttQueueFull",

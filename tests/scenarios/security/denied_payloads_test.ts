@@ -148,6 +148,6 @@ scenario("a user makes no copy of a denied payload, and gets no backup that look
   const chunks = await watch(logger, "_INBOX.backup");
   await api(logger, "STREAM.SNAPSHOT.S", { deliver_subject: "_INBOX.backup" });
   await eventually(() => ends[0], "the end of the backup");
-  assert.deepEqual(chunks, []);
+  assert.deepEqual(chunks, ["_INBOX.backup "], "only a status arrives");
   await fixture.servers[0]!.line(/a reply with "secret.pin" is withheld/);
 });

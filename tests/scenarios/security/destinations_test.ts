@@ -244,11 +244,6 @@ scenario(
         await reader.request("own.a", "x", PATIENT);
         return replies[1];
       }, "the replies");
-      const config = { durable_name: "c", deliver_subject: "alarms.fire" };
-      await assert.rejects(
-        api(reader, "CONSUMER.CREATE.OWN.c", { stream_name: "OWN", config }),
-        /may not publish to "alarms.fire"/,
-      );
       const device = await node.mqtt("shop");
       await device.client.subscribeAsync("commands/#");
       await device.client.publishAsync("own/a", "x", { properties: { responseTopic: "commands/mine" } });

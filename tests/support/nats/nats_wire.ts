@@ -13,6 +13,8 @@ export interface WireMessage {
 
 export class NatsWire {
   readonly messages: WireMessage[] = [];
+  /** The text of each `-ERR`. */
+  readonly errors: string[] = [];
   #pongs = 0;
   #pings = 0;
   #lastSid = 0;
@@ -84,6 +86,7 @@ export class NatsWire {
       const [verb = "", subject = "", , ...rest] = bytes.toString("utf8", 0, end).split(" ");
       if (verb === "PING") this.#write("PONG\r\n");
       if (verb === "PONG") this.#pongs++;
+      if (verb === "-ERR") this.errors.push(bytes.toString("utf8", "-ERR ".length, end));
       if (!verb.endsWith("MSG")) continue;
       const [start, size] = [end + 2, Number(rest.pop())];
       const body = start + (verb === "HMSG" ? Number(rest.pop()) : 0);
