@@ -48,6 +48,11 @@ async function neededBy(...paths: string[]): Promise<Set<string>> {
   return found;
 }
 
+Deno.test("an MQTT broker without bridges does not load them", async () => {
+  const modules = [...await neededBy("src/server/mqtt/mod.ts")];
+  assert.deepEqual(modules.filter((specifier) => specifier.includes("/mqtt/bridges/")), []);
+});
+
 Deno.test("a start with a memory store loads no optional part, and no Node module except the one for buffers", async () => {
   const parts = ["flag_config", "embedded_nats", "memory_store", "solo_journal"].map((name) =>
     `src/compose/plugins/${name}.ts`

@@ -95,6 +95,20 @@ for (const kind of ["postgres", "mysql"] as const) {
   }
 }
 
+scenario("a reload adds a bridge, which forwards a STAN channel", async (test) => {
+  const { server: hub } = await test.server(["-js", "-sd", "hub", "-mqtt", "-1"], launch);
+  const reader = await connectDevice(test, await mqttUrlOf(hub));
+  await reader.client.subscribeAsync("#", { qos: 1 });
+  const configure = (bridges: string) =>
+    Deno.writeTextFileSync(`${test.folder}/edge.conf`, `mqtt { bridges { ${bridges} } }`);
+  configure("");
+  const { server, url } = await test.server(["-js", "-sd", "edge", "-c", "edge.conf"], launch);
+  await (await test.client(url, "till")).publish("orders.new", "1");
+  configure(`hub { url: "${await mqttUrlOf(hub)}", client_id: gw, prefix: "gw/", streams: ["orders.new"] }`);
+  server.signal("SIGHUP");
+  assert.deepEqual(await reader.take(1), ["gw/orders/new 1"]);
+}, { ignore: Deno.build.os === "windows" });
+
 scenario("an MQTT session gets its queue over WebSocket after a kill", async (test) => {
   const port = freePort();
   Deno.writeTextFileSync(`${test.folder}/ws.conf`, `websocket { listen: "127.0.0.1:${port}", no_tls: true }`);

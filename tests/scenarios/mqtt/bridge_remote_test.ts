@@ -191,6 +191,43 @@ siteTest("a refused subscription is reported and repeated, and a removed one is 
   assert.deepEqual((await (await remote.accept()).next("unsubscribe")).unsubscriptions, ["gw/c/#"]);
 });
 
+const old = { mqtt: bridgeTo(`${BOTH}, protocol: "3.1.1"`), config: "max_payload: 2KB" };
+siteTest(
+  "an incoming packet above max_payload stops only its direction, and is reported while it comes",
+  old,
+  async (site) => {
+    const remote = await ScriptedRemote.listen(site);
+    const wire = await remote.accept({}, 4);
+    for (const [messageId, size] of [1, 100_000, 1].entries()) {
+      wire.send({ cmd: "publish", topic: "gw/c/a", payload: "x".repeat(size), qos: 1, messageId: messageId + 1 });
+    }
+    await publishAll(site, "s/a 1");
+    assert.equal(textOf(await wire.receive()), "gw/s/a 1");
+    await wire.ended;
+    assert.deepEqual(wire.inbox.filter(({ cmd }) => cmd === "puback").map(({ messageId }) => messageId), [1]);
+    answerPings(site, await remote.accept({}, 4));
+    assert.match((await findings(site))[0]!.cause, /raise max_payload/);
+    await site.sleep(65_000);
+    assert.deepEqual(await findings(site), []);
+  },
+);
+
+siteTest("no bytes of a remote stop the broker", both, async (site) => {
+  const { random } = site;
+  const remote = await ScriptedRemote.listen(site);
+  const device = await site.connect("device");
+  for (let i = 0; i < 40; i++) {
+    const wire = await remote.accept();
+    assert.equal(await device.publish("s/a", "1"), 0);
+    const body = Array.from({ length: random.below(12) }, () => random.pick([0, 0, 1, 3, 0x26, random.below(256)]));
+    wire.sendBytes(Uint8Array.from([(i % 16) << 4 | random.pick([0, 2, 4]), body.length, ...body]));
+    await site.sleep(10);
+    wire.drop();
+  }
+  assert.equal(site.leader!.log.count(/recovering account/), 0);
+  assert.equal(await site.leader!.metric("nss_bridge_backlog_messages"), 40);
+});
+
 const small = { mqtt: bridgeTo(`${OUT}, max_bytes: 1KB, discard: old`) };
 siteTest("a dropped message that the remote may hold is released, also after a restart", small, async (site) => {
   await publishAll(site, "s/a 0");

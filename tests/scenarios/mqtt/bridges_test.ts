@@ -4,6 +4,7 @@ import type { Finding } from "../../../src/protocol/monitoring/diagnosis.ts";
 import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { type MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
 import { bridgeTo } from "../../support/mqtt/scripted_remote.ts";
+import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { admin, ask } from "../operations/edge_site.ts";
 
 const OUT = 'prefix: "gw/", out: "s/#"';
@@ -52,6 +53,23 @@ siteTest("everything in `out` is queued, and survives a power loss after a secon
   const { reader } = await startHub(site);
   assert.deepEqual(await drained(site, reader), ["gw/s/qos0 1", "gw/s/nats 2", "gw/s/will 3", "gw/s/qos0 4"]);
 });
+
+for (const topic of ["s/a", "queued"]) {
+  siteTest(`a backlog on ${topic} drains from the disk that it has filled`, to(`${OUT}, streams: Q`), async (site) => {
+    const node = site.leader!;
+    node.kill();
+    node.files = Object.assign(new MemoryFiles(), { reportsSpace: true, capacity: 4_000_000 });
+    await node.restart();
+    await (await node.nats()).api("STREAM.CREATE.Q", { name: "Q", subjects: ["queued"], retention: "workqueue" });
+    const device = await site.connect("device");
+    let count = 0;
+    while (await device.publish(topic, "x".repeat(50_000)) === 0) count++;
+    assert.ok(count > 20);
+    const { reader } = await startHub(site);
+    for (let i = 0; i < count; i++) await reader.receive();
+    await site.until(async () => await device.publish(topic, "x".repeat(50_000)) === 0);
+  });
+}
 
 siteTest("properties cross, and an expiry counts the time in the queue", to(OUT), async (site) => {
   const device = await site.connect("device");
@@ -121,6 +139,13 @@ siteTest(
   },
 );
 
+siteTest("retained state larger than the queue crosses whole", {}, async (site) => {
+  const device = await site.connect("device");
+  for (const [i, text] of hundred.entries()) await device.publish(`s/${i}`, text, 1, { retain: true });
+  await site.leader!.reload(to(`${OUT}, max_bytes: 4KB, discard: old`));
+  assert.equal((await drained(site, (await startHub(site)).reader)).length, 100);
+});
+
 siteTest("a work queue keeps a message until the remote has accepted it", to("streams: Q"), async (site) => {
   const nats = await site.leader!.nats();
   await nats.api("STREAM.CREATE.Q", { name: "Q", subjects: ["o.>"], retention: "workqueue" });
@@ -138,6 +163,7 @@ siteTest("a work queue keeps a message until the remote has accepted it", to("st
   assert.deepEqual(await drained(site, reader), ["o/2 x", "o/a%2Bb x", "o/4 x"]);
   await site.sleep(1_000);
   assert.equal((await nats.api("STREAM.INFO.Q")).state.messages, 0);
+  assert.deepEqual(await findings(site), []);
 });
 
 siteTest(

@@ -26,6 +26,8 @@ import { Wire, type WireOwner } from "./wire.ts";
 const CONNACK_TIMEOUT: Millis = 30_000;
 /** A refused subscription is asked for again after this time. */
 const SUBSCRIBE_RETRY: Millis = 30_000;
+/** A remote repeats its unacknowledged messages within this time after CONNECT. */
+const REPEAT_TIMEOUT: Millis = 60_000;
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /** MQTT 3.1.1 announces no limit, and Mosquitto by default drops the messages with QoS 2 beyond this one. */
 const OLD_WINDOW = 20;
@@ -126,6 +128,8 @@ export class Line implements WireOwner {
       return this.#wire.close(`the remote has sent no CONNACK within ${CONNACK_TIMEOUT / 1_000} s`);
     }
     if (this.#receiver?.wantsRepetition === true) return this.close({ kind: "repeat", cause: "", remedy: "" });
+    // The refused message may have expired at the remote.
+    if (this.#receiver?.isRefusing === false && now - this.#began > REPEAT_TIMEOUT) this.#state.receiving.clear();
     this.#wire.maintain(this);
     this.#sender?.maintain();
     if (this.#refused.size > 0 && this.#requested.size === 0 && now - this.#subscribedAt >= SUBSCRIBE_RETRY) {

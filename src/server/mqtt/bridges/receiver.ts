@@ -73,6 +73,10 @@ export class Receiver {
     return this.#isRefusing && this.#context.parts.clock.now() >= this.#obstacle.retryAt;
   }
 
+  get isRefusing(): boolean {
+    return this.#isRefusing;
+  }
+
   /** A remote without the session will release none of its packet identifiers, and uses them again. */
   forgetReceipts(): void {
     for (const id of this.#context.session.receipts.keys()) this.#request({ kind: "release", id }, 0, () => {});

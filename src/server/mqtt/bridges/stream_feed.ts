@@ -57,6 +57,8 @@ export class StreamFeed {
   #acceptedRecord: Sequence = 0;
   /** The next message, and when it was stored on the monotonic clock. */
   #oldest: { readonly after: Sequence; readonly since: Millis } | undefined;
+  /** The most copies now. It begins at one, because a commit that finds the disk full restarts the broker. */
+  #window = 1;
   #isBusy = false;
   #isClosed = false;
   #cancelPoll: Cancel | undefined;
@@ -173,10 +175,9 @@ export class StreamFeed {
     if (session.peer === undefined || this.#position >= channel.last) return;
     if (this.#lastRecord > log.committed) await log.settled();
     const pauses = new Pauses(parts.clock);
-    // The last position stays after its message is accepted.
-    let copies = Math.max(0, (log.index.subject(this.#subject)?.count ?? 0) - 1);
+    let copies = log.sequencesOf(this.#subject).filter((each) => each > this.#acceptedRecord).length;
     const mostBytes = Math.min(QUEUED_BYTES, settings.maxBytes / 2);
-    for (; copies < COPIES_MAX && (copies < COPIES_MIN || session.queue.bytes < mostBytes); copies++) {
+    for (; copies < this.#window && (copies < COPIES_MIN || session.queue.bytes < mostBytes); copies++) {
       const stored = await readStored(parts, channel, this.#position + 1, channel.last);
       if (stored === undefined || this.#isClosed || parts.machine.state.channels.get(channel.name) !== channel) return;
       const message = this.#messageOf(channel, stored);
@@ -238,6 +239,7 @@ export class StreamFeed {
       ]);
     }
     if (this.#isClosed) return;
+    if (this.#acceptedRecord > 0) this.#window = Math.min(COPIES_MAX, 4 * this.#window);
     for (const each of log.sequencesOf(this.#subject)) if (each < record) log.discard(each);
     if (removed.size < 4 * COPIES_MAX) this.#acceptedRecord = record;
   }
