@@ -28,6 +28,8 @@ export interface ClusterClock extends Clock {
   /** The elapsed time at this moment. */
   readonly reading: TimeRecord;
   readonly report: TimeReport;
+  /** Whether the members and the store keep the elapsed time and the marks. */
+  readonly mayRecord: boolean;
 }
 
 /** What a node knows of the time beyond the replicated record, and tells the other members. */

@@ -185,6 +185,8 @@ export interface CopiedPiece {
 
 /** Each server's reply to `restore.job`. */
 export interface RestoreTarget {
+  /** Whether it takes the `ages` of a stream's head and of a plain channel's messages. Absent up to release 1.7.0. */
+  readonly ages?: boolean;
   /** Whether every node can load streams. */
   readonly loads: boolean;
   /** The channels of restores that have not ended. A new restore replaces them. */

@@ -1,4 +1,7 @@
-/** Moves the times from which lifetimes count onto one clock, so that data keeps its age on another server. */
+/**
+ * The ages in a backup. Ours has the elapsed time and the marks. An archive of the nats tool has no place for them, so the
+ * times from which lifetimes count move onto one clock there.
+ */
 import { joined, viewOf } from "./bytes/bytes.ts";
 import type { CopiedChannel } from "./administration.ts";
 import { ClockSteps, EARLIEST_NOW } from "./clock_steps.ts";
@@ -23,7 +26,7 @@ const SESSION_PREFIX = "s.";
 const SESSION_HEAD = 4;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
-type TimeFields = Pick<CopiedChannel, "time" | "time_marks" | "clock_steps">;
+export type TimeFields = Pick<CopiedChannel, "time" | "time_marks" | "clock_steps">;
 
 /** Returns the time that gives a message its age on a server whose clock has never stepped. */
 export type Move = (sequence: Sequence, time: Nanos) => Nanos;
@@ -35,17 +38,20 @@ export function timeFields(record: TimeRecord, marks: readonly TimeMark[]): Time
   return { time: encodeTimeRecord(record), time_marks: encodeTimeMarks(marks), ...steps };
 }
 
-/** The time between the backup and `now` counts as downtime does. Returns `undefined` if nothing moves. */
-export function moveOf({ time, time_marks: marks, clock_steps: listed }: TimeFields, now: Nanos): Move | undefined {
+/** The time between the backup and the wall time `now` counts as downtime does. `undefined`: the timestamps tell the ages. */
+export function agesOfBackup(
+  { time, time_marks: marks, clock_steps: listed }: TimeFields,
+  now: Nanos,
+): Ages | undefined {
   const record = decodeTimeRecord(String(time));
   if (record !== undefined) {
     const current = resumed(record, now);
-    return moveTo(new Ages(decodeTimeMarks(String(marks)), current, current.elapsed), now - current.elapsed);
+    return new Ages(decodeTimeMarks(String(marks)), current, current.elapsed);
   }
   if (typeof listed !== "string") return undefined;
   const steps = new ClockSteps(listed, ANY_TIME, false);
   if (steps.unsetSince !== undefined && now >= EARLIEST_NOW) steps.skip(steps.unsetSince, now);
-  return (_sequence, time) => steps.movedPast(time);
+  return new Ages([], { since: 0n, steps, delays: [] }, now);
 }
 
 /** `offset` is how far the target's clock is ahead of the elapsed time. The placeholder of a lost message has no time. */
@@ -65,7 +71,7 @@ export function isSessionRecord(stream: string | undefined, subject: Uint8Array)
   return stream === BROKER_STREAM && decoder.decode(subject).startsWith(SESSION_PREFIX);
 }
 
-export function movedMillis(sequence: Sequence, time: Millis, move: Move): Millis {
+function movedMillis(sequence: Sequence, time: Millis, move: Move): Millis {
   const nanos = nanosFromMillis(time);
   return time + Math.ceil(millisFromNanos(move(sequence, nanos) - nanos));
 }

@@ -1,10 +1,8 @@
-/** Parses and edits a stored message (MsgProto) that comes from outside the server. */
-import { joined } from "../bytes/bytes.ts";
+/** Parses a stored message (MsgProto) that comes from outside the server. */
 import { isErased } from "./erased_message.ts";
 import type { LoadedMessage } from "../jetstream/streams/loaded_stream.ts";
 import { HEADERS_TAG } from "./message_headers.ts";
-import type { Nanos } from "../units.ts";
-import { varint64Length, VarintReader, writeVarint64 } from "../bytes/varint.ts";
+import { VarintReader } from "../bytes/varint.ts";
 
 const SEQUENCE_TAG = 1 << 3;
 const SUBJECT_TAG = 2 << 3 | 2;
@@ -33,28 +31,6 @@ export function storedFields(bytes: Uint8Array): LoadedMessage {
     else reader.skip(tag & 7);
   }
   return { sequence, timestamp, subject, headers, payload, reply };
-}
-
-/** Returns a copy with another timestamp and, if one is given, another payload. Throws Malformed. */
-export function withTimeAndPayload(bytes: Uint8Array, timestamp: Nanos, payload?: Uint8Array): Uint8Array {
-  const pieces: Uint8Array[] = [];
-  reader.reset(bytes, 0, bytes.length);
-  while (!reader.done) {
-    const start = reader.at;
-    const tag = reader.readNumber();
-    reader.skip(tag & 7);
-    if (tag === TIMESTAMP_TAG) pieces.push(tagged(tag, timestamp));
-    else if (tag === DATA_TAG && payload !== undefined) pieces.push(tagged(tag, BigInt(payload.length)), payload);
-    else pieces.push(bytes.subarray(start, reader.at));
-  }
-  return joined(pieces);
-}
-
-function tagged(tag: number, value: bigint): Uint8Array {
-  const bytes = new Uint8Array(1 + varint64Length(value));
-  bytes[0] = tag;
-  writeVarint64(bytes, 1, value);
-  return bytes;
 }
 
 function readBytes(bytes: Uint8Array): Uint8Array {

@@ -40,6 +40,8 @@ export interface LoadMessages {
   readonly records: Uint8Array;
   /** With `Feature.exactLoads`: empty, or a list of `MessageIdRecord` in JSON, which precede the records. */
   readonly ids: string;
+  /** As in a publish. */
+  readonly stampClock?: Nanos | undefined;
 }
 
 /** Gives a loading stream its configuration and consumers, and so makes it visible. */

@@ -109,6 +109,8 @@ export interface Publish {
   readonly original?: Original;
   /** Lets a full disk admit the messages: see `protocol/disk_budget.ts`. Not replicated. */
   readonly writeClass?: "addition" | "removal";
+  /** For a copy that keeps its time: see `StampClocks`. Not replicated: the leader derives a {@link MarkTime} from it. */
+  readonly stampClock?: Nanos | undefined;
 }
 
 /** A message of another channel that is retired atomically with the storing of its copy. */

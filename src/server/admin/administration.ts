@@ -81,7 +81,7 @@ export class Administration {
 
   async #job(request: AdminRequest): Promise<Result> {
     if (request.flag("end")) await this.#unfinished.finish(request.text("job"));
-    const what = { loads: allSupport(this.#deps.journal, Feature.exactLoads) };
+    const what = { loads: allSupport(this.#deps.journal, Feature.exactLoads), ages: this.#deps.clock.mayRecord };
     return { kind: "list", name: "unfinished", items: this.#unfinished.names.map((name) => ({ name })), what };
   }
 

@@ -20,6 +20,8 @@ import { commit, commitBarrier } from "../publish/mod.ts";
 import { type AdminDependencies, newInbox } from "./dependencies.ts";
 import { type AdminRequest, BadAdminRequest } from "./admin_request.ts";
 import { despiteSeal, refusalToReplay, replayedConsumer, streamCreation } from "./replayed_streams.ts";
+import type { StampClocks } from "../../protocol/carried_ages.ts";
+import { stampClocksOf } from "./restored_stream.ts";
 import { allSupport, Feature } from "../../protocol/features.ts";
 
 /** Another 2^52 messages can follow before sequences stop being exact. */
@@ -109,11 +111,12 @@ async function append(deps: AdminDependencies, request: AdminRequest): Promise<R
   const present = channel.last - after;
   // An earlier attempt left the time of its last message, give or take a nanosecond per message. Lost messages have none.
   const time = timeOf(copied, present);
-  const drift = Math.abs(Number(channel.lastTimestamp - time));
+  const isLatest = channel.lastTimestamp === copied[present - 1]?.timestamp;
+  const drift = isLatest ? 0 : Math.abs(Number(channel.lastTimestamp - time));
   const isOurs = present <= copied.length &&
     (time === 0n || drift <= (channel.stream === undefined ? 0 : channel.last));
   if (!isOurs) return { kind: "done", what: { shared_since: after } };
-  const operations = publishes(channel, copied.slice(present));
+  const operations = publishes(channel, copied.slice(present), stampClocksOf(request, deps.clock));
   const mark = marking(deps, request, "advance", after + copied.length, timeOf(copied, copied.length));
   const outcomes = operations.length === 0
     ? []
@@ -130,7 +133,7 @@ interface CopiedMessage {
   readonly fields: Uint8Array;
 }
 
-/** The channel's last timestamp after the first `count` messages. It never decreases. */
+/** The channel's last timestamp after the first `count` messages. It never decreases, unless the request has `ages`. */
 function timeOf(copied: readonly CopiedMessage[], count: number): Nanos {
   return copied.slice(0, count).reduce((most, { timestamp }) => timestamp > most ? timestamp : most, 0n);
 }
@@ -149,7 +152,11 @@ function copiedIn(bytes: Uint8Array): CopiedMessage[] {
 }
 
 /** Messages that were published together share an operation. In a stream their times differ by a nanosecond each. */
-function publishes({ name: channel, last, stream }: Channel, messages: readonly CopiedMessage[]): Operation[] {
+function publishes(
+  { name: channel, last, lastTimestamp, stream }: Channel,
+  messages: readonly CopiedMessage[],
+  stampClocks: StampClocks | undefined,
+): Operation[] {
   const subject = new TextEncoder().encode(channel);
   const operations: Operation[] = [];
   // In an indexed stream messages keep their subjects, and the mark keeps their publish conditions from being checked again.
@@ -164,7 +171,13 @@ function publishes({ name: channel, last, stream }: Channel, messages: readonly 
     const packed = hasSubjects
       ? packStored(same.map(({ fields }) => fields), same.map((_, place) => markOf(first + place)))
       : packStored(same.map(({ fields }) => fieldsUnder(subject, fields)));
-    operations.push({ kind: "publish", channel, time, messages: packed });
+    // A lost message has no time of its own, and gets that of its predecessor.
+    const stampClock = stampClocks?.(last + first + 1, time === 0n ? lastTimestamp : time);
+    if (stampClock !== undefined && time > 0n && time < lastTimestamp) {
+      operations.push({ kind: "correct time", channel, time });
+    }
+    if (time > 0n) lastTimestamp = time;
+    operations.push({ kind: "publish", channel, time, messages: packed, stampClock });
   }
   return operations;
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { AdminDependencies } from "./dependencies.ts";
 import { restoreCommands } from "./restorations.ts";
 import { readHead } from "./restored_stream.ts";
+import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 
 Deno.test("a restored channel must leave safe integers for future sequences", async () => {
@@ -42,6 +43,6 @@ Deno.test("a stream's configuration or state that could not be loaded is refused
   const config = { name: "S" };
   const heads = [{ config: { name: "S", subjects: ["a b"] } }, { config, state: {} }, { config, consumers: [{}] }];
   for (const text of ["{", "[".repeat(9_000), ...heads.map((head) => JSON.stringify({ ...head, last_seq: 0 }))]) {
-    assert.throws(() => readHead(new TextEncoder().encode(text)), /not valid JSON|invalid/);
+    assert.throws(() => readHead(new TextEncoder().encode(text), new VirtualClock()), /not valid JSON|invalid/);
   }
 });

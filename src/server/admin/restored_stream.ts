@@ -14,6 +14,8 @@ import {
   type StreamState,
 } from "../../protocol/jetstream/mod.ts";
 import { storedFields } from "../../protocol/messages/stored_fields.ts";
+import { type StampClocks, stampClocksIn } from "../../protocol/carried_ages.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Nanos, Sequence } from "../../protocol/units.ts";
 import { Malformed } from "../../protocol/bytes/varint.ts";
 import type { Channel } from "../../streaming/mod.ts";
@@ -25,6 +27,7 @@ import { AdminRequest, BadAdminRequest } from "./admin_request.ts";
 export interface Load {
   readonly config: StreamConfig;
   readonly channel: Channel;
+  stampClocks: StampClocks | undefined;
   setState(state: StreamState): void;
   addIds(ids: readonly MessageIdRecord[]): void;
   add(message: LoadedMessage): Promise<void> | undefined;
@@ -50,10 +53,19 @@ export interface StreamHead {
   /** The backups of release 1.4.0 and earlier have none. */
   readonly state: StreamState | undefined;
   readonly consumers: StreamState["consumers"];
+  readonly stampClocks: StampClocks | undefined;
+}
+
+/** Reads the `ages` of a request that has just arrived. Throws BadAdminRequest. */
+export function stampClocksOf(request: AdminRequest, clock: Clock): StampClocks | undefined {
+  if (!request.has("ages")) return undefined;
+  const clocks = stampClocksIn(request.text("ages"), clock.now());
+  if (clocks === undefined) throw new BadAdminRequest('"ages" is invalid: restore with --original-times');
+  return clocks;
 }
 
 /** Throws BadAdminRequest or BadStreamState. */
-export function readHead(bytes: Uint8Array): StreamHead {
+export function readHead(bytes: Uint8Array, clock: Clock): StreamHead {
   const fields = { ...jsonIn(bytes) as Record<string, unknown> };
   const head = new AdminRequest(fields);
   const config: StreamConfig | ApiError = readStoredStreamConfig(fields.config);
@@ -64,7 +76,7 @@ export function readHead(bytes: Uint8Array): StreamHead {
   const { consumers = [] } = fields;
   if (!Array.isArray(consumers)) throw new BadAdminRequest('"consumers" is no list');
   return {
-    ...{ config, last: head.whole("last_seq"), state },
+    ...{ config, last: head.whole("last_seq"), state, stampClocks: stampClocksOf(head, clock) },
     indexed: state?.indexed ?? (head.has("indexed") ? head.flag("indexed") : undefined),
     consumers: state?.consumers ?? consumers.map(readConsumerRecord),
   };
@@ -75,6 +87,7 @@ export class RestoredStream {
   #lastTimestamp: Nanos = 0n;
 
   constructor(readonly loader: Loader, readonly load: Load, readonly head: StreamHead) {
+    load.stampClocks = head.stampClocks;
     if (head.state !== undefined) load.setState(head.state);
   }
 

@@ -182,7 +182,7 @@ export class StreamRestores {
 
   /** `channel` is the name in the backup, which tells the account. */
   async #open(restore: Restore, channel: string, bytes: Uint8Array): Promise<void> {
-    const head = readHead(bytes);
+    const head = readHead(bytes, this.#deps.clock);
     const loader = (await this.#deps.loaders())(accountOfChannel(channel));
     // The client of an earlier attempt may have been killed.
     for (const other of [...this.#restores.values()]) {

@@ -4,11 +4,11 @@
  */
 import type { Commit, Journal } from "../../ports/journal.ts";
 import { assert } from "../../protocol/assert.ts";
-import { encodeTimeRecord, isSameClock } from "../../protocol/elapsed_time.ts";
+import { encodeTimeRecord, isSameClock, STEP_MIN } from "../../protocol/elapsed_time.ts";
 import { allSupport, Feature, supports } from "../../protocol/features.ts";
 import type { CorrectTime, Operation, Publish } from "../../protocol/operations/operations.ts";
 import type { Outcome } from "../../protocol/operations/outcomes.ts";
-import { isLater, type Nanos, type Sequence } from "../../protocol/units.ts";
+import { isLater, type Nanos, nanosFromMillis, type Sequence } from "../../protocol/units.ts";
 import { type Channel, isAhead, needsMark, type State } from "../../streaming/mod.ts";
 import type { ClusterTime } from "./cluster_time.ts";
 import { hasLifetimes } from "../../protocol/moved_times.ts";
@@ -20,10 +20,13 @@ const PREPARATION: Nanos = 10_000_000_000n;
 const SKIP_MIN: Nanos = 2_000_000n;
 /** A prime, because clocks count in powers of ten. */
 const SKIP_RANGE: Nanos = 99_999_989n;
-/** A mirror's `max_age` counts from the arrival, if that differs from the timestamp by more than this part of it. */
+/** Unless its origin tells the age, a mirror's `max_age` counts from the arrival if that differs by this part of it. */
 const MIRROR_PARTS = 32n;
 const MIRROR_SLACK_MIN: Nanos = 1_000_000_000n;
+const OFFSET_MAX: Nanos = 2n ** 62n;
 const NEW_CHANNEL = { timeMarks: [], last: 0 };
+
+type Stamped = Extract<Operation, { kind: "publish" | "load messages" }>;
 
 export class TimedPublishes {
   readonly #next: Commit;
@@ -73,7 +76,8 @@ export class TimedPublishes {
       if (hasTimestamps(operation)) {
         const { channel } = operation;
         const known = this.#state.channels.get(channel);
-        const wanted = operation.kind === "publish" ? this.#offsetOf(operation, known, offset, at, since) : offset;
+        const wanted = this.#carriedOffset(operation, known, offset, at) ??
+          (operation.kind === "publish" ? this.#offsetOf(operation, known, offset, at, since) : offset);
         const isInForce = marked.has(channel) ? marked.get(channel) === wanted : (
           !needsMark(known ?? NEW_CHANNEL, wanted, since) && ((known && this.#proposed.get(known)) ?? wanted) === wanted
         );
@@ -86,6 +90,20 @@ export class TimedPublishes {
       all.push(operation);
     }
     return all;
+  }
+
+  /** Returns the offset that gives a copy the age of its original, if that is known. A small difference needs no mark. */
+  #carriedOffset(operation: Stamped, channel: Channel | undefined, offset: Nanos, now: Nanos): Nanos | undefined {
+    if (operation.stampClock === undefined || channel === undefined) return undefined;
+    const own = operation.stampClock + nanosFromMillis(this.#clock.now()) - now;
+    // Another server has reported it.
+    if (distance(own, 0n) > OFFSET_MAX) return undefined;
+    if (operation.kind === "publish" && channel.stream?.config.mirror !== undefined) {
+      // The origin limits the age of a message from the future in its own way.
+      if (!hasLifetimes(channel.stream.config) || operation.time - own > now + STEP_MIN) return undefined;
+    }
+    const current = this.#proposed.get(channel) ?? channel.timeMarks.at(-1)?.offset ?? offset;
+    return [offset, current].find((each) => distance(own, each) <= STEP_MIN) ?? own;
   }
 
   /** Returns how far the publish's time is from the elapsed time `now`. Usually that is the server's `offset`. */
@@ -134,7 +152,7 @@ export class TimedPublishes {
   }
 }
 
-function hasTimestamps(operation: Operation): operation is Extract<Operation, { kind: "publish" | "load messages" }> {
+function hasTimestamps(operation: Operation): operation is Stamped {
   return operation.kind === "publish" || operation.kind === "load messages";
 }
 

@@ -218,13 +218,55 @@ for (const nodes of [1, 3] as const) {
     siteTest(`a restore keeps the ages of ${nodes} node(s) that start ${start}`, { nodes }, async (site) => {
       const error = start === "a day behind" ? -DAY : to1970(site);
       const files = await backUpAndReplace(site, error, !start.endsWith("there"));
-      const reported = await operate(site, files, restore);
-      if (nodes === 3) await site.leader!.restart();
+      await operate(site, files, restore);
+      await site.leader!.restart();
+      for (const name of Object.keys(STREAMS)) {
+        assert.ok(await timeOfFirst(site, name) < Number(site.clock.wall() / 1_000_000n) + error, name);
+      }
       await checkLifetimes(site);
-      assert.match(reported, /indexed"?: timestamps were moved/);
-      assert.ok(await timeOfFirst(site, "ids") < Number(site.clock.wall() / 1_000_000n) + error, "it has no lifetime");
     });
   }
+}
+
+for (const error of [DAY, -DAY]) {
+  const name = `a restore keeps each timestamp and each age on both sides of a correction by ${-error} ms`;
+  siteTest(
+    name,
+    { config: `streaming { store_limits { channels { "*": { max_age: "${LIFETIME}s" } } } }` },
+    async (site) => {
+      const [node, files] = [site.leader!, new MemoryFiles()];
+      const subjects = { channel: "channel", indexed: "indexed.a" };
+      await reboot(site, error);
+      for (const name of ["channel", "indexed"] as const) {
+        await ask(node, `$JS.API.STREAM.CREATE.${name}`, { name, ...STREAMS[name] });
+      }
+      for (const subject of Object.values(subjects)) {
+        await publish(node, subject);
+      }
+      setClock(node, 0);
+      await site.sleep(LIFETIME * 500);
+      for (const subject of Object.values(subjects)) await publish(node, subject);
+      const stored = () =>
+        Promise.all(
+          Object.keys(subjects).flatMap((name) =>
+            [1, 2].map((seq) => ask(node, `$JS.API.STREAM.MSG.GET.${name}`, { seq }))
+          ),
+        );
+      const before = await stored();
+      await operate(site, files, backup);
+      node.kill();
+      node.files = new MemoryFiles();
+      await reboot(site, 0);
+      await operate(site, files, restore, "--channels", "channel", "--as", "plain");
+      await operate(site, files, restore);
+      assert.deepEqual(await stored(), before);
+      for (const [wait, count] of [[LIFETIME / 2 - 5, 2], [10, 1], [LIFETIME / 2, 0]] as const) {
+        await site.sleep(wait * 1_000);
+        const { msgs } = await node.page("/streaming/channelsz", "channel=plain");
+        assert.deepEqual([await countOf(site, "channel"), await countOf(site, "indexed"), msgs], [count, count, count]);
+      }
+    },
+  );
 }
 
 siteTest("a restore with steps merges MQTT state, and the target's own data expires on time", {}, async (site) => {
@@ -238,14 +280,13 @@ siteTest("a restore with steps merges MQTT state, and the target's own data expi
   assert.equal(await count(), 1);
   await site.sleep(10_000);
   assert.equal(await count(), 0);
-  // A standalone restart reads message ids from the messages, whose timestamps stay in a stream without lifetimes.
   await site.leader!.restart();
-  assert.deepEqual(await lasting(site, "early"), ALL.filter((each) => each !== "id"));
+  assert.deepEqual(await lasting(site, "early"), ALL);
 });
 
 siteTest("with --original-times the timestamps alone decide what has expired", {}, async (site) => {
   const files = await backUpAndReplace(site, -DAY);
-  assert.doesNotMatch(await operate(site, files, restore, "--original-times"), /moved/);
+  await operate(site, files, restore, "--original-times");
   assert.deepEqual(await lasting(site, "early"), []);
 });
 
@@ -444,6 +485,30 @@ for (const error of [-DAY, DAY]) {
       }
     },
   );
+}
+
+for (const [error, isCorrected] of [[0, false], [DAY, false], [-DAY, false], [-DAY, true]] as const) {
+  const origin = `an origin that is off by ${error} ms${isCorrected ? " and corrected" : ""}`;
+  siteTest(`a mirror that gets a message late counts its age as ${origin} does`, { config: HUB }, async (site) => {
+    const [hub, edge] = [site.leader!, await startEdge(site)];
+    setClock(edge, error);
+    const config = { max_age: NANOS, allow_msg_ttl: true };
+    await ask(edge, "$JS.API.STREAM.CREATE.LOG", { name: "LOG", subjects: ["log"], ...config });
+    const mirror = { name: "LOG", external: { api: "$JS.shop.API" } };
+    await ask(hub, "$JS.API.STREAM.CREATE.COPY", { name: "COPY", mirror, ...config });
+    await hub.stop();
+    await publish(edge, "log", `Nats-TTL: ${LIFETIME - 10}s`);
+    await publish(edge, "log");
+    const start = site.clock.now();
+    if (isCorrected) setClock(edge, 0);
+    await site.sleep(15_000);
+    await hub.restart();
+    await site.until(async () => await countOf(site, "COPY") === 2);
+    for (const [count, lifetime] of [[1, LIFETIME - 10], [0, LIFETIME]] as const) {
+      await site.until(async () => await countOf(site, "COPY") <= count);
+      assert.ok(Math.abs(site.clock.now() - start - lifetime * 1_000) < 2_000, `${site.clock.now() - start} ms`);
+    }
+  });
 }
 
 siteTest("a node that restarts long after the last record loses no running time", { nodes: 3 }, async (site) => {

@@ -1,5 +1,6 @@
 /** Reads and validates a whole backup before anything is restored from it. */
 import type { CopiedChannel, CopiedSubscription } from "../../../protocol/administration.ts";
+import type { TimeFields } from "../../../protocol/moved_times.ts";
 import type { Sequence } from "../../../protocol/units.ts";
 import type { BackupRecord } from "./backup_file.ts";
 import { measure } from "../copied_messages.ts";
@@ -12,6 +13,7 @@ export interface BackedUpChannel {
   readonly subscriptions: readonly CopiedSubscription[];
   readonly stream: CopiedChannel["stream"];
   readonly state: CopiedChannel["state"];
+  readonly times: TimeFields;
   /** The size of the largest message, including its length prefix. */
   readonly largest: number;
 }
@@ -34,11 +36,13 @@ class Reading implements BackedUpChannel {
   readonly subscriptions: CopiedSubscription[] = [];
   readonly stream: CopiedChannel["stream"];
   readonly state: CopiedChannel["state"];
+  readonly times: TimeFields;
   largest = 0;
   #first: Sequence;
   #next: Sequence;
 
-  constructor({ name, first_seq, last_seq, stream, state }: CopiedChannel) {
+  constructor({ name, first_seq, last_seq, stream, state, ...times }: CopiedChannel) {
+    this.times = times;
     this.name = name;
     this.stream = stream;
     this.state = state;

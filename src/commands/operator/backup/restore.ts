@@ -10,8 +10,7 @@ import { emptyMessages, measure, rowsOf } from "../copied_messages.ts";
 import { interruption, type Invocation, singleCommand } from "../operator_command.ts";
 import { NO_REPLY } from "../admin_client.ts";
 import { Progress } from "../progress.ts";
-import { RestoredAges } from "./restore_ages.ts";
-import { isLoaded, type Planned, planRestore } from "./restore_plan.ts";
+import { agesOf, isLoaded, type Planned, planRestore } from "./restore_plan.ts";
 import { RestoreLost, StreamSender } from "./restore_streams.ts";
 import { shown } from "../table.ts";
 
@@ -29,27 +28,18 @@ export const restore = singleCommand({
   details: [
     "  --channels a,b.*  Only these channels: comma-separated names or patterns",
     "  --as copy.*       Restore under a new name; * stands for the original name",
-    "  --original-times  Keep all timestamps, even if data then expires because the server's clock was wrong",
+    "  --original-times  Take the ages from the timestamps, even if data then expires because a clock was wrong",
   ],
   options: { channels: "value", as: "value", "original-times": "flag" },
   words: [1, 1],
   async run(call) {
     const source = call.source(call.words[0]!);
     try {
-      const ages = new RestoredAges(call.clock.wall());
-      const open = () => {
-        const records = readBackup(source.reader());
-        return call.option("original-times") === undefined ? ages.keptIn(records) : records;
-      };
+      const open = () => readBackup(source.reader());
       const plan = await planRestore(call, contentsOf(open()));
       const restoring = new Restoring(call, plan, call.admin.newId());
       void call.io.interrupted().then(() => restoring.interrupt());
       await restoring.run(open);
-      for (const name of [...ages.changed].filter((each) => plan.has(each))) {
-        call.report(
-          `channel ${shown(name)}: timestamps were moved past a step of the clock, so nothing expires early\n`,
-        );
-      }
     } finally {
       source.close();
     }
@@ -220,10 +210,12 @@ export class Restoring {
   /** Skips messages before the channel's first sequence. */
   async #append(filling: Filling, { first, bytes }: CopiedMessages): Promise<void> {
     if (first < filling.plan.first) return;
-    const size = Math.min(ROW_BYTES, this.#call.admin.maxPayloadFor(this.#seen(filling)));
+    const { admin, clock } = this.#call;
+    const agesUpTo = (last: Sequence) => agesOf(filling.plan, clock.wall(), filling.last + 1, last);
+    const size = Math.min(ROW_BYTES, admin.maxPayloadFor({ ...this.#seen(filling), ...agesUpTo(filling.plan.last) }));
     for (const { count, row } of rowsOf(bytes, size)) {
       filling.next = filling.last + count;
-      await this.#ask(filling, "restore.messages", {}, row);
+      await this.#ask(filling, "restore.messages", agesUpTo(filling.next), row);
       filling.last = filling.next;
       this.#progress.add(count);
     }

@@ -4,6 +4,9 @@ import { STREAM_CHANNEL_PREFIX, type StreamConfig } from "../../../protocol/jets
 import { isLoading } from "../../../protocol/operations/load_operations.ts";
 import { BROKER_STREAM } from "../../../protocol/mqtt_names.ts";
 import { isChannelName } from "../../../protocol/subjects/subjects.ts";
+import { encodeAges } from "../../../protocol/carried_ages.ts";
+import { agesOfBackup, hasLifetimes } from "../../../protocol/moved_times.ts";
+import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import { CommandFailed } from "../../command.ts";
 import type { BackedUpChannel } from "./backup_contents.ts";
 import { checkChoice, choiceOf, isChosen } from "../channel_choice.ts";
@@ -27,8 +30,26 @@ export async function planRestore(
   const servers = await call.admin.askAllThatKnow<RestoreTarget>("restore.job", {}, targets);
   const plan = planOf(call, channels, servers.some(({ loads }) => loads));
   for (const planned of plan.values()) if (planned.method === "replay") checkReplayable(planned);
+  const aged = plan.values().find(needsAges);
+  if (aged !== undefined && !servers.every(({ ages }) => ages === true)) {
+    throw new CommandFailed(
+      `channel ${shown(aged.name)} was stamped by a wrong clock, and this server cannot keep its ages: upgrade and ` +
+        "start every node, give a SQL store the table ChannelNotes, or accept an early expiry with --original-times",
+    );
+  }
   await checkRestorable(call, plan, new Set(servers.flatMap(({ unfinished }) => unfinished.map(({ name }) => name))));
   return plan;
+}
+
+/** Returns the `ages` of a request for these messages at the wall time `now`, unless the timestamps tell them. */
+export function agesOf({ times }: BackedUpChannel, now: Nanos, first: Sequence, last: Sequence): { ages?: string } {
+  const ages = agesOfBackup(times, now);
+  return ages === undefined ? {} : { ages: encodeAges(ages, first, last) };
+}
+
+/** A plain channel has time fields only if it has a `max_age`. */
+function needsAges({ times, stream }: Planned): boolean {
+  return agesOfBackup(times, 0n) !== undefined && (stream === undefined || hasLifetimes(stream as StreamConfig));
 }
 
 function checkReplayable({ name, stream, state, largest }: Planned): void {
@@ -62,13 +83,20 @@ function planOf(call: Invocation, channels: readonly BackedUpChannel[], loads: b
     }
     targets.add(target);
     const method = channel.stream === undefined || target !== channel.name ? "plain" : loads ? "load" : "replay";
-    plan.set(channel.name, { ...properties(channel), target, method });
+    plan.set(channel.name, {
+      ...properties(channel),
+      target,
+      method,
+      ...(call.option("original-times") !== undefined && { times: {} }),
+    });
   }
   return plan;
 }
 
-function properties({ name, last, first, subscriptions, stream, state, largest }: BackedUpChannel): BackedUpChannel {
-  return { name, last, first, subscriptions, stream, state, largest };
+function properties(
+  { name, last, first, subscriptions, stream, state, times, largest }: BackedUpChannel,
+): BackedUpChannel {
+  return { name, last, first, subscriptions, stream, state, times, largest };
 }
 
 export function isLoaded({ method }: Planned): boolean {
@@ -84,7 +112,7 @@ function givesWay({ stream: config, last_seq: last }: ChannelView, { stream }: P
 
 /** Throws CommandFailed if a channel already exists or a message exceeds `max_payload`. */
 async function checkRestorable(
-  { admin }: Invocation,
+  { admin, clock }: Invocation,
   plan: ReadonlyMap<string, Planned>,
   unfinished: ReadonlySet<string>,
 ): Promise<void> {
@@ -105,13 +133,15 @@ async function checkRestorable(
       : "give others with --as, or choose with --channels";
     throw new CommandFailed(`there already: ${those}; ${remedy}`);
   }
-  for (const { name, largest, last, target } of plan.values().filter((planned) => !isLoaded(planned))) {
+  for (const planned of plan.values().filter((each) => !isLoaded(each))) {
+    const { name, largest, last, target } = planned;
     const lack = largest -
       admin.maxPayloadFor({
         channel: target,
         incarnation: Number.MAX_SAFE_INTEGER,
         last_seq: last,
         job: admin.newId(),
+        ...agesOf(planned, clock.wall(), last, last),
       });
     if (lack <= 0) continue;
     throw new CommandFailed(

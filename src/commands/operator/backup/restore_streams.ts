@@ -7,6 +7,7 @@ import { CommandFailed } from "../../command.ts";
 import { type AdminClient, isUnknownCommand } from "../admin_client.ts";
 import type { BackedUpChannel } from "./backup_contents.ts";
 import { type BackupRecord, contentOf } from "./backup_file.ts";
+import { agesOf } from "./restore_plan.ts";
 import { shown } from "../table.ts";
 
 const PIECE_BYTES = 512 * 1024;
@@ -43,6 +44,7 @@ export class StreamSender {
   async begin(stream: BackedUpChannel, now: Nanos): Promise<void> {
     const { stream: config, last, state } = stream;
     const head = { config, last_seq: last, ...state === undefined ? guessedState(stream, now) : { state } };
+    Object.assign(head, agesOf(stream, now, 0, last));
     await this.#send(stream, "head", new TextEncoder().encode(JSON.stringify(head)));
   }
 

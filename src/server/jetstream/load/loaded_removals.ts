@@ -3,7 +3,10 @@ import type { MessageLog } from "../../../ports/store.ts";
 import type { StreamConfig } from "../../../protocol/jetstream/mod.ts";
 import type { Operation } from "../../../protocol/operations/operations.ts";
 import { runsOf } from "../../../protocol/operations/sequence_runs.ts";
-import { millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
+import type { Ages } from "../../../protocol/elapsed_time.ts";
+import { firstYounger } from "../../replica/mod.ts";
+import { endedTtls } from "../proposers/ended_ttls.ts";
+import type { Sequence } from "../../../protocol/units.ts";
 import type { StreamChannel } from "../../../streaming/mod.ts";
 import { hasDormantTtls, NEVER } from "../../../streaming/mod.ts";
 import { Feature, supports } from "../../../protocol/features.ts";
@@ -52,19 +55,19 @@ export function* removals(
 }
 
 /**
- * Returns a test for the messages that have not expired at the wall time `now`; `undefined` if none is to be removed. An
+ * Returns a test for the messages that have not expired at these ages; `undefined` if none is to be removed. An
  * expiry that leaves a marker is a publish, so it has to wait until the stream is visible.
  */
 export async function unexpired(
   { stream: { index, contents, version } }: StreamChannel,
   config: StreamConfig,
   messages: MessageLog,
-  now: Nanos,
+  ages: Ages,
 ): Promise<((sequence: Sequence) => boolean) | undefined> {
   if (config.sealed || (config.subject_delete_marker_ttl ?? 0) > 0 || contents.size === 0) return undefined;
-  const firstYoung = config.max_age > 0 ? await messages.sequenceAt(now - BigInt(config.max_age) + 1n) : 0;
+  const firstYoung = config.max_age > 0 ? await firstYounger(messages, ages, BigInt(config.max_age)) : 0;
   const ending = hasDormantTtls({ config, version }) ? undefined : index?.ending;
-  const due = new Set(ending?.due(millisFromNanos(now)));
+  const due = new Set(ending && await endedTtls(ending, messages, ages, Infinity));
   if (firstYoung <= contents.first && due.size === 0) return undefined;
   // Only the TTL `never` exempts a message from `max_age`. In earlier releases any TTL does.
   const exemptFrom = supports({ version }, Feature.maxAgeOverTtl) ? NEVER : 0;

@@ -1,6 +1,7 @@
 /** One load of a stream: batches its messages into log entries, and then makes the stream visible. */
 import type { Log } from "../../../ports/log.ts";
 import { assert } from "../../../protocol/assert.ts";
+import type { StampClocks } from "../../../protocol/carried_ages.ts";
 import { sameBytes } from "../../../protocol/bytes/bytes.ts";
 import {
   type ApiError,
@@ -80,6 +81,8 @@ export interface LoadOptions {
 export class StreamLoad {
   /** Wall time. It may be set until the first message is added. */
   created: Nanos;
+  /** Set before the first message, if the timestamps alone do not tell the ages. */
+  stampClocks: StampClocks | undefined;
   readonly config: StreamConfig;
   readonly #deps: LoadDependencies;
   readonly #isTrusted: boolean;
@@ -105,6 +108,8 @@ export class StreamLoad {
   /** The last sequence before the batch that is being written. */
   #after: Sequence = 0;
   #gapWeight = 0;
+  /** The clock that has stamped the batch that is being written. */
+  #stampClock: Nanos | undefined;
   /** The previous batch is committed while the next one is written. */
   #inFlight: Promise<void> | undefined;
 
@@ -152,6 +157,11 @@ export class StreamLoad {
     const { sequence, subject } = message;
     const refusal = refusalOfMessage(message, this.#last);
     if (refusal !== undefined) return Promise.reject(new LoadRefused(restoreFailed(refusal)));
+    const stampClock = message.timestamp === 0n ? undefined : this.stampClocks?.(sequence, message.timestamp);
+    if (stampClock !== undefined && stampClock !== this.#stampClock) {
+      // A mark can only precede a batch.
+      return this.#flush().then(() => (this.#stampClock = stampClock, this.add(message)));
+    }
     const own = this.#subject;
     const fits = own === undefined ||
       (sequence === this.#last + 1 && sameBytes(own, 0, own.length, subject, 0, subject.length));
@@ -204,7 +214,7 @@ export class StreamLoad {
     const { machine, recorder, clock } = this.#deps;
     const { channel } = this;
     if (machine.state.channels.get(channel.name) !== channel) throw deleted(channel.name);
-    const isYoung = await unexpired(channel, this.config, messagesOf(this.#deps, channel), clock.earliest());
+    const isYoung = await unexpired(channel, this.config, messagesOf(this.#deps, channel), clock.agesIn(channel));
     if (isYoung !== undefined) await this.#removeAllBut(isYoung);
     await recorder.syncAll();
     await this.#commit([this.#prepared]);
@@ -325,6 +335,7 @@ export class StreamLoad {
         idsSince: 0n,
         records: NONE,
         ids,
+        stampClock: this.#stampClock,
       }]);
     }
   }
@@ -360,6 +371,7 @@ export class StreamLoad {
       idsSince,
       records,
       ids: "",
+      stampClock: this.#stampClock,
     }]);
     // The next call reports a failure.
     this.#inFlight.catch(() => {});

@@ -1,5 +1,5 @@
 /** What the reader of a mirror or source needs from the stream that stores its messages. */
-import type { Sequence } from "../../../protocol/units.ts";
+import type { Nanos, Sequence } from "../../../protocol/units.ts";
 import type { CopyProgress, OriginIdentity } from "../../../streaming/mod.ts";
 import type { DeliveryInfo } from "./mirror_protocol.ts";
 import type { StoredCopies } from "./copy_evidence.ts";
@@ -9,6 +9,8 @@ export interface OriginMessage extends DeliveryInfo {
   /** The headers end, and the data begins, at the offset `data`. */
   readonly payload: Uint8Array;
   readonly data: number;
+  /** See `StampClocks`. */
+  readonly stampClock?: Nanos | undefined;
 }
 
 /** Where the reader puts messages. */

@@ -65,7 +65,7 @@ export class BatchBuilder {
     const { mirror, max_msg_size: sizeMax } = this.config;
     const operations: Publish[] = [];
     let [after, entries, bytes, time] = [position, 0, 0, now];
-    let oversized: Sequence | undefined;
+    let oversized: Sequence | undefined, stampClock: Nanos | undefined;
     for (const message of messages) {
       if (entries >= ENTRIES_MAX || bytes >= BYTES_MAX) break;
       const content = mirror === undefined
@@ -77,14 +77,16 @@ export class BatchBuilder {
       }
       if (mirror !== undefined) {
         const missing = message.sequence - after - 1;
-        if (missing > 0 || message.time !== time + BigInt(packer.count) * timeStep) this.#close(operations, time);
-        if (packer.count === 0) time = message.time;
+        if (missing > 0 || message.time !== time + BigInt(packer.count) * timeStep) {
+          this.#close(operations, time, stampClock);
+        }
+        if (packer.count === 0) ({ time, stampClock } = message);
         if (missing > 0 && !this.isExact) {
           for (; after + 1 < message.sequence && entries < ENTRIES_MAX; after++, entries++) {
             this.#add(NONE, { payload: NONE, data: 0 }, { origin: this.#key, after, sequence: after + 1 });
           }
           // Placeholders have an operation of their own, in which the time does not advance.
-          this.#close(operations, time);
+          this.#close(operations, time, stampClock);
           if (after + 1 < message.sequence) break;
         }
       }
@@ -99,7 +101,7 @@ export class BatchBuilder {
       entries++;
       bytes += content.payload.length;
     }
-    this.#close(operations, time);
+    this.#close(operations, time, stampClock);
     return { operations, oversized };
   }
 
@@ -131,11 +133,12 @@ export class BatchBuilder {
     );
   }
 
-  #close(operations: Publish[], time: Nanos): void {
+  #close(operations: Publish[], time: Nanos, stampClock: Nanos | undefined): void {
     if (packer.count === 0) return;
     const { count, bytes, bounds } = packer.packed();
     const messages = { count, bytes: bytes.slice(), bounds: bounds.slice() };
-    operations.push({ kind: "publish", channel: this.#channel, time, messages, conditional: true });
+    const publish = { kind: "publish", channel: this.#channel, time, messages, conditional: true } as const;
+    operations.push(stampClock === undefined ? publish : { ...publish, stampClock });
     packer.reset();
   }
 }

@@ -1,5 +1,6 @@
 /** The requests that a mirror or source sends to its origin stream, and the replies and deliveries that it parses. */
 import { crc32 } from "node:zlib";
+import { agesOfOneClock } from "../../../protocol/carried_ages.ts";
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { JETSTREAM_NATS_VERSION } from "../../../protocol/nats_version.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
@@ -58,6 +59,8 @@ export interface OriginConsumer {
   readonly originLast: Sequence | undefined;
   /** When the origin stored the message before the requested start; absent unless the reply has it. */
   readonly previousTime: Nanos | undefined;
+  /** The ages of the origin's messages at the time of the reply, as `encodeAges` writes them; empty if it does not tell. */
+  readonly ages?: string;
 }
 
 /** The numbers in the reply subject of a delivery. */
@@ -150,7 +153,8 @@ export function consumerIn(reply: Reply, requestedName: string, headers = ""): O
   const config = objectIn(reply.config);
   const delivered = objectIn(reply.delivered);
   const isDurable = config.ack_policy === "flow_control";
-  const { last_seq: last, previous_ts: previousTime } = objectIn(reply.stream_history);
+  const { last_seq: last, previous_ts: previousTime, ages } = objectIn(reply.stream_history);
+  const [natsVersion, now] = [natsVersionIn(config), timeIn(reply.ts)];
   return {
     name,
     isDurable,
@@ -159,12 +163,18 @@ export function consumerIn(reply: Reply, requestedName: string, headers = ""): O
     sequence: countIn(delivered.stream_seq),
     number: countIn(delivered.consumer_seq),
     pending: countIn(reply.num_pending),
-    natsVersion: natsVersionIn(config),
+    natsVersion,
     filters: textsIn(config.filter_subjects ?? [config.filter_subject]),
     identity: crc32(identityIn(headers) ?? ""),
     history: historyIn(objectIn(reply.stream_history)),
     originLast: last === undefined ? undefined : countIn(last),
     previousTime: timeIn(previousTime) || undefined,
+    // A nats-server counts every age from the timestamp.
+    ages: typeof ages === "string"
+      ? ages
+      : natsVersion !== "" && now > 0n
+      ? agesOfOneClock(now, Number.MAX_SAFE_INTEGER)
+      : "",
   };
 }
 

@@ -10,6 +10,7 @@
  *   under its sequence. A restored origin can have new messages there, with any time.
  * - A session never ends because its link is slow: see `mirror_probes.ts`.
  */
+import { type StampClocks, stampClocksIn } from "../../../protocol/carried_ages.ts";
 import { crc32 } from "node:zlib";
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../../ports/message_bus.ts";
@@ -90,6 +91,8 @@ export class MirrorSession {
   readonly #progress: CopyProgress;
   readonly #subscription: BusSubscription;
   readonly #state: SessionState;
+  /** For the messages that the origin had when the session began. Its clock may step before any later one. */
+  readonly #stampClocks: StampClocks | undefined;
   /** The deliveries up to the position that have no evidence yet. The consumer's `max_ack_pending` bounds their number. */
   #repeats: HeldMessage[] = [];
   /** The sequence in the last ack. */
@@ -109,6 +112,7 @@ export class MirrorSession {
     const { status } = this.#deps = deps;
     this.#consumer = consumer;
     this.#progress = progress;
+    this.#stampClocks = deps.sink.isMirror ? stampClocksIn(consumer.ages ?? "", deps.clock.now()) : undefined;
     const last = { sequence: 0, number: 0, pending: consumer.pending };
     this.#state = { consumer, position: progress.position, isVerified, phase: "copying", last, flowSubject: undefined };
     if (status.error !== NO_FLOW_CONTROL && status.error !== WITHHELD) status.error = undefined;
@@ -185,6 +189,7 @@ export class MirrorSession {
       subject: buffer.slice(subjectStart, subjectEnd),
       payload: buffer.slice(headersStart, payloadEnd),
       data: payloadStart - headersStart,
+      stampClock: sequence <= (this.#consumer.originLast ?? 0) ? this.#stampClocks?.(sequence, time) : undefined,
     });
   }
 
