@@ -12,6 +12,7 @@ async function queueJobs(site: MqttSite, qos: 1 | 2): Promise<void> {
   await old.disconnect();
   const producer = await site.connect("producer");
   for (let i = 0; i < COUNT; i++) await producer.publish("jobs", `${i}`, qos);
+  await producer.disconnect();
 }
 
 async function member(site: MqttSite, name: string, qos: 1 | 2): Promise<MqttWire> {
@@ -22,51 +23,55 @@ async function member(site: MqttSite, name: string, qos: 1 | 2): Promise<MqttWir
 
 const ALL = Array.from({ length: COUNT }, (_, i) => `jobs ${i}`);
 
+function slowDown(site: MqttSite): void {
+  site.net.delay = (from, to) => from === "client" || to === "client" ? 0.1 : 50;
+}
+
 for (const qos of [1, 2] as const) {
-  siteTest(
-    `a power loss while the messages with QoS ${qos} move loses none, nor the client's new session`,
-    {},
-    async (site) => {
-      await queueJobs(site, qos);
-      await (await member(site, "heir", qos)).disconnect();
-      const node = site.leader!;
-      // The CONNACK needs the first commit, and the moves begin after it.
-      await site.connect("old", { ...PERSISTENT, clean: true });
-      await node.restart();
-      await site.sleep(2_000);
-      assert.deepEqual(await (await site.connect("heir", PERSISTENT)).drain(), ALL);
-      const old = await site.connect("old", PERSISTENT);
-      assert.deepEqual([old.connack.sessionPresent, await old.drain()], [true, []]);
-      await site.sleep(2_000);
-      const { state } = await (await node.nats()).api("STREAM.INFO.$MQTT_broker", { subjects_filter: "*.*" });
-      assert.equal(Object.keys(state.subjects).length, 3, "two sessions and a subscription");
-    },
-  );
+  const name = `the next leader moves the messages with QoS ${qos}, and keeps the client's new session`;
+  siteTest(name, { nodes: 3 }, async (site) => {
+    await queueJobs(site, qos);
+    await (await member(site, "heir", qos)).disconnect();
+    slowDown(site);
+    const old = site.leader!;
+    await old.connect("old", { ...PERSISTENT, clean: true });
+    // The moves begin with the CONNACK, and reach no other node.
+    site.isolate(old);
+    old.kill();
+    await site.until(() => site.leader !== undefined);
+    await site.sleep(2_000);
+    const node = site.leader!;
+    assert.deepEqual(await (await node.connect("heir", PERSISTENT)).drain(), ALL);
+    const renewed = await node.connect("old", PERSISTENT);
+    assert.deepEqual([renewed.connack.sessionPresent, await renewed.drain()], [true, []]);
+    await site.sleep(2_000);
+    const { state } = await (await node.nats()).api("STREAM.INFO.$MQTT_broker", { subjects_filter: "*.*" });
+    assert.equal(Object.keys(state.subjects).length, 3, "two sessions and a subscription");
+  });
 }
 
 siteTest("a client that ends its session waits for none of the moves", { nodes: 3 }, async (site) => {
   await queueJobs(site, 1);
   const heir = await member(site, "heir", 1);
-  site.net.delay = (from, to) => from === "client" || to === "client" ? 0.1 : 50;
-  await site.connect("old");
+  slowDown(site);
+  await site.leader!.connect("old");
   assert.deepEqual(heir.inbox, []);
   await site.sleep(2_000);
   assert.deepEqual(await heir.drain(), ALL);
 });
 
 siteTest(
-  "a shared subscription that begins after its last member has gone gets no earlier message",
-  {},
+  "a shared subscription that begins after the end of a session gets none of its messages",
+  { nodes: 3 },
   async (site) => {
     await queueJobs(site, 1);
     await (await site.connect("other")).subscribe("$share/others/else");
-    const resume = site.stallDisks();
-    const wire = site.connect("old");
-    await site.sleep(100);
-    const next = member(site, "next", 1);
-    await site.sleep(100);
-    resume();
-    await wire;
-    assert.deepEqual(await (await next).drain(), []);
+    const next = await site.leader!.connect("next");
+    slowDown(site);
+    const ended = site.leader!.connect("old");
+    await site.sleep(10);
+    await Promise.all([next.subscribe(JOBS), ended]);
+    await site.sleep(2_000);
+    assert.deepEqual(await next.drain(), []);
   },
 );

@@ -48,7 +48,7 @@ function endTime({ sim }: Client): string {
 
 /** A retained message follows its SUBACK, unless the broker changes in between. */
 function isRetained(client: Client, topic: string): Promise<boolean | undefined> {
-  return client.mqtt(`reader of ${topic}`, {}, async (wire: MqttWire) => {
+  return client.mqtt(`reader of ${topic} at ${Math.round(client.sim.clock.now())}`, {}, async (wire: MqttWire) => {
     return (await wire.subscribe(topic))[0] === 1 ? (await wire.drain()).length > 0 : undefined;
   });
 }
