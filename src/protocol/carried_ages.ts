@@ -18,7 +18,8 @@ export type StampClocks = (sequence: Sequence, timestamp: Nanos) => Nanos | unde
 
 /** More than the most marks and steps take. */
 const TEXT_MAX = 80_000;
-const FORM = /^(-?\d{1,19}) (\d{1,16}) ((?:\d{1,19}-\d{1,19}(?:,|(?= )))*) ((?:\d{1,16} -?\d{1,19} 0(?:,|$))*)$/;
+const FORM =
+  /^(-?\d{1,19}) (\d{1,16}) (\d{1,16}) ((?:\d{1,19}-\d{1,19}(?:,|(?= )))*) ((?:\d{1,16} -?\d{1,19} 0(?:,|$))*)$/;
 
 /** Describes the messages from `first` to `last`, or as many of them as `marksMax` marks cover. */
 export function encodeAges({ now, marks, steps }: Ages, first: Sequence, last: Sequence, marksMax = Infinity): string {
@@ -26,18 +27,19 @@ export function encodeAges({ now, marks, steps }: Ages, first: Sequence, last: S
   const end = Math.min(last, (all[marksMax]?.first ?? Infinity) - 1);
   const isMarked = (all[0]?.first ?? Infinity) <= first;
   const own = all.slice(0, marksMax).map((mark) => ({ ...mark, at: 0n }));
-  return [now, end, isMarked ? "" : steps.closed(), encodeTimeMarks(own)].join(" ");
+  return [now, first, end, isMarked ? "" : steps.closed(), encodeTimeMarks(own)].join(" ");
 }
 
 /** `now` is the monotonic time at which the text has arrived. Returns `undefined` unless {@link encodeAges} wrote it. */
 export function stampClocksIn(text: string, now: Millis): StampClocks | undefined {
   const match = text.length > TEXT_MAX ? null : FORM.exec(text);
   if (match === null) return undefined;
-  const [, elapsed = "", last, steps = "", marks = ""] = match;
+  const [, elapsed = "", first, last, steps = "", marks = ""] = match;
   const record = { since: 0n, delays: [], steps: new ClockSteps(steps, ANY_TIME, false) };
   const ages = new Ages(decodeTimeMarks(marks), record, BigInt(elapsed));
   const base = ages.now - nanosFromMillis(now);
-  return (sequence, timestamp) => sequence > Number(last) ? undefined : base + ages.offsetOf(sequence, timestamp);
+  return (sequence, timestamp) =>
+    sequence < Number(first) || sequence > Number(last) ? undefined : base + ages.offsetOf(sequence, timestamp);
 }
 
 /** Returns the text for a server that has only one clock, which shows `now`. */

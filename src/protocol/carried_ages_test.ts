@@ -13,7 +13,7 @@ const AGES = new Ages(MARKS, { since: 900n, steps: new ClockSteps("110-150", ANY
 /** By sequence. */
 const TIMESTAMPS = [0n, 100n, 200n, 360n, 460n, 560n, 100n, 200n, 300n, 900n, 950n];
 
-Deno.test("the receiver of any range gives each message the sender's age, and knows none beyond it", () => {
+Deno.test("the receiver of any range gives each message the sender's age, and knows none outside it", () => {
   for (let first = 1; first < TIMESTAMPS.length; first++) {
     for (let last = first; last < TIMESTAMPS.length; last++) {
       const clocks = stampClocksIn(encodeAges(AGES, first, last), 0)!;
@@ -21,7 +21,7 @@ Deno.test("the receiver of any range gives each message the sender's age, and kn
         const timestamp = TIMESTAMPS[sequence]!;
         assert.equal(clocks(sequence, timestamp)! - timestamp, AGES.of(sequence, timestamp));
       }
-      assert.equal(clocks(last + 1, 0n), undefined);
+      assert.deepEqual([clocks(first - 1, 0n), clocks(last + 1, 0n)], [undefined, undefined]);
     }
   }
 });
@@ -36,10 +36,10 @@ Deno.test("any other text tells no ages", () => {
     const text of [
       "",
       "1 2",
-      `${"9".repeat(20)} 1  `,
-      "1 1 x ",
-      `1 1  ${"1 1 0,".repeat(20_000)}`,
-      `1 1 ${"1-1".repeat(9_000)}x`,
+      `${"9".repeat(20)} 1 1  `,
+      "1 1 1 x ",
+      `1 1 1  ${"1 1 0,".repeat(20_000)}`,
+      `1 1 1 ${"1-1".repeat(9_000)}x`,
     ]
   ) {
     assert.equal(stampClocksIn(text, 0), undefined);

@@ -19,6 +19,7 @@ import {
   refusalToChangeConsumer,
   withReach,
 } from "../../../protocol/jetstream/mod.ts";
+import { encodeAges } from "../../../protocol/carried_ages.ts";
 import { withinBatchLimit } from "../../../protocol/jetstream/server_limits.ts";
 import { generatedConsumerName } from "../../../protocol/jetstream/unique_names.ts";
 import type { Operation, Start } from "../../../protocol/operations/operations.ts";
@@ -50,6 +51,9 @@ import { runInSlices } from "../../../ports/time_slices.ts";
 import { contentsOf } from "../read/contents.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { KeyedQueue } from "../keyed_queue.ts";
+
+/** Keeps the reply to a mirror small. The mirror counts the ages of later messages from their timestamps. */
+const MARKS_TOLD = 64;
 
 interface Asked {
   /** The name in the request's subject; empty if it has none. */
@@ -161,6 +165,7 @@ async function withHistory(
     begin_seq: found.begin,
     first_seq: first,
     last_seq: last,
+    ages: encodeAges(deps.clock.agesIn(channel), start, last, MARKS_TOLD),
   };
   return { ...reply, stream_history: { ...history, ...(previous && { previous_ts: apiTime(previous.time) }) } };
 }
@@ -172,8 +177,10 @@ async function createOrReset(
   wanted: NamedConfig,
 ): Promise<ApiReply> {
   const { name } = wanted;
+  const isDeleted = () => deps.machine.state.channels.get(channel.name) !== channel;
+  if (isDeleted()) return ApiErrors.streamNotFound;
   const requested = await startOf(deps, channel, wanted);
-  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
+  if (isDeleted()) return ApiErrors.streamNotFound;
   const present = channel.consumers.get(name);
   if (present !== undefined && present.config.sourcing !== true) return ApiErrors.consumerNameExists;
   const first = requested.kind === "sequence" ? requested.sequence : channel.last + 1;
@@ -272,9 +279,10 @@ async function startOf(
   channel: StreamChannel,
   config: ConsumerConfig,
 ): Promise<Start> {
+  const messages = messagesOf(deps, channel);
   // Messages that were removed before the consumer existed do not count as missed.
   const from = (sequence: Sequence): Start => {
-    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messagesOf(deps, channel)).first) };
+    return { kind: "sequence", sequence: Math.max(1, sequence, contentsOf(channel, messages).first) };
   };
   switch (config.deliver_policy) {
     case "all":
@@ -285,7 +293,7 @@ async function startOf(
       return from(config.opt_start_seq!);
     case "by_start_time": {
       const time = parseApiTime(config.opt_start_time!)!;
-      const first = await messagesOf(deps, channel).sequenceAt(time);
+      const first = await messages.sequenceAt(time);
       return from(firstMatching(channel, config, first));
     }
     case "last":

@@ -158,6 +158,7 @@ async function reset(
     refusalByVersion(deps.journal, Feature.consumerOptions, "a consumer reset") ??
     await commitOn(deps, [setting, restart]);
   if (refusal !== undefined) return refusal;
+  if (deps.machine.state.channels.get(channel.name) !== channel) return ApiErrors.streamNotFound;
   const consumer = channel.consumers.get(name);
   if (consumer === undefined) return ApiErrors.consumerNotFound;
   deps.services.restarted(consumer);
