@@ -1,7 +1,6 @@
 /** Everything that the status page does for a user goes over that user's NATS connection, so its permissions apply. */
-import type { UserConnection } from "../compose/mod.ts";
+import type { System, UserConnection } from "../compose/mod.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { Random } from "../ports/random.ts";
 import { type AdminCommand, adminSubject, type ReplyHead } from "../protocol/administration.ts";
 import { joined } from "../protocol/bytes/bytes.ts";
 import { Nuid } from "../protocol/nuid.ts";
@@ -18,8 +17,8 @@ export interface CommandReply {
 /** Longer than a leader election takes. */
 const TIMEOUT: Millis = 8_000;
 const AGAIN: Millis = 1_000;
-/** No further reply to a request is kept after this many bytes. */
-const REPLY_BYTES_MAX = 4 * 1024 * 1024;
+/** No further reply to a request is kept after these bytes, or this share of the memory. Their JSON takes several times as much. */
+const REPLY_BYTES_MAX = 4 * 1024 * 1024, REPLY_SHARE = 1 / 64;
 const LINE_END = 0x0a;
 
 /** The methods reject with UserRefused. */
@@ -27,16 +26,18 @@ export class UserCommands {
   readonly connection: UserConnection;
   readonly #clock: Clock;
   readonly #nuid: Nuid;
+  readonly #replyBytesMax: number;
   readonly #clusterId: string;
 
   constructor(
     connection: UserConnection,
     clusterId: string,
-    { clock, random }: { readonly clock: Clock; readonly random: Random },
+    { clock, random, usage }: Pick<System, "clock" | "random" | "usage">,
   ) {
     this.connection = connection;
     this.#clusterId = clusterId;
     this.#clock = clock;
+    this.#replyBytesMax = Math.min(REPLY_BYTES_MAX, REPLY_SHARE * (usage?.().memoryLimit || Infinity));
     this.#nuid = new Nuid(random);
   }
 
@@ -98,8 +99,11 @@ export class UserCommands {
         cancel = endAfter(rest);
       }
       bytes += received.data.length;
-      isDone = take(received) || bytes > REPLY_BYTES_MAX;
-      if (isDone) resolve();
+      isDone = take(received) || bytes > this.#replyBytesMax;
+      if (!isDone) return;
+      // Further replies would arrive, and become garbage, until the publish is confirmed.
+      unsubscribe();
+      resolve();
     }, () => resolve());
     try {
       cancel = endAfter(first);
