@@ -22,6 +22,7 @@ import type { Histogram } from "../protocol/monitoring/histogram.ts";
 import type { Nuid } from "../protocol/nuid.ts";
 import type { ServerInfo } from "../protocol/messages/stored_records.ts";
 import type { Awaitable } from "../protocol/units.ts";
+import type { OutputPace } from "../ports/output_pace.ts";
 import type { MqttHost } from "../ports/mqtt.ts";
 import type { MemoryBudget } from "../protocol/memory_budget.ts";
 
@@ -107,6 +108,8 @@ export interface Nats {
   /** Where MQTT clients connect, if they can. */
   readonly mqttUrl?: string;
   readonly mqtt?: MqttHost;
+  /** Absent if the output for clients is another process's. */
+  readonly output?: OutputPace;
   /** Absent with an external server. */
   readonly leaves?: LeafLinks;
   /** Absent with an external server. */

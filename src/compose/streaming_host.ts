@@ -3,6 +3,7 @@ import type { Options } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
 import type { Store } from "../ports/store.ts";
+import { required } from "../protocol/assert.ts";
 import { bufferSizes } from "../protocol/buffer_sizes.ts";
 import { messageOf, StartFailed } from "../protocol/errors.ts";
 import type { Nuid } from "../protocol/nuid.ts";
@@ -326,7 +327,8 @@ export class StreamingHost {
           holdsMessages: streaming.store === "MEMORY",
           limits: machineLimits(this.options),
         },
-        memory: system.memory,
+        memory: required(system.memory, "the ledger that `serve` creates"),
+        output: nats.output,
         store,
         bus,
         ...(this.#partitions === undefined ? {} : { partitions: this.#partitions }),

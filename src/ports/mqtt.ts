@@ -119,7 +119,7 @@ export interface FullQueue {
   readonly messages: number;
   readonly bytes: number;
   /** The limit that is reached or near. */
-  readonly limit: "max_queued_messages" | "max_queued_bytes";
+  readonly limit: "max_queued_messages" | "max_queued_bytes" | "the memory limit";
   readonly isFull: boolean;
   /** The messages that it has missed since this server began to lead. */
   readonly missed: number;

@@ -1,5 +1,6 @@
 /**
- * Memory budgets for in-flight data and read caches. They scale down if the machine or container has less than 1 GB.
+ * The buffers of a fixed size, which are not in the ledger of `memory_budget.ts`. They scale down if the machine or container
+ * has less than 1 GB.
  */
 
 const MB = 1024 * 1024;
@@ -8,9 +9,6 @@ const FULL_SIZE_MEMORY = 1024 * MB;
 
 /** In bytes. */
 export interface BufferSizes {
-  readonly publishes: PublishBudget;
-  /** Publishes that a follower buffers so that it can propose them after a failover. */
-  readonly keptPublishes: number;
   /** The messages that a node queues while its disk stalls. */
   readonly stalled: number;
   /** The Raft log: the in-flight window per follower, the entry cache, and the entries being applied. */
@@ -25,31 +23,12 @@ export interface BufferSizes {
   readonly logins: number;
 }
 
-/** Backpressure thresholds for publishes, in bytes. */
-export interface PublishBudget {
-  /** The most that is being committed and stored at once. Further full batches are queued. */
-  readonly inFlight: number;
-  /** Above this queue size, publishers are paused until half of the queue has drained. */
-  readonly waiting: number;
-  /**
-   * The hard limit, above which publishes are refused. It bounds memory when the disk or the quorum stalls, or when
-   * many publishers are connected to other servers.
-   */
-  readonly most: number;
-}
-
 /** `memory` is the process's memory limit in bytes, or 0 if it is unknown. */
 export function bufferSizes(memory = 0): BufferSizes {
   const share = memory === 0 ? 1 : Math.min(1, memory / FULL_SIZE_MEMORY);
   /** Scales `usual` down, but not below `least`. */
   const sized = (usual: number, least: number) => Math.max(least, Math.floor(usual * share));
   return {
-    publishes: {
-      inFlight: sized(16 * MB, MB),
-      waiting: sized(64 * MB * Math.min(1, 8 * share), 2 * MB),
-      most: sized(256 * MB, 24 * MB),
-    },
-    keptPublishes: sized(64 * MB, 4 * MB),
     stalled: sized(128 * MB, 16 * MB),
     log: { windowBytes: sized(4 * MB, MB), cacheBytes: sized(4 * MB, MB), applyBytes: sized(8 * MB, MB) },
     deliveries: sized(4 * MB, MB / 2),
@@ -73,11 +52,6 @@ export interface MemoryLimits {
 export function accountMemory({ memoryLimit, heapLimit }: MemoryLimits = {}): number {
   const memory = Math.min(memoryLimit || Infinity, heapLimit || 4 * FULL_SIZE_MEMORY);
   return Math.max(8 * MB, Math.floor((memory - BASE_MEMORY) / 3));
-}
-
-/** Returns the bytes of output that may wait for all clients together. */
-export function outputMemory({ memoryLimit }: MemoryLimits = {}): number {
-  return Math.floor(((memoryLimit || Infinity) - BASE_MEMORY) * 3 / 4);
 }
 
 /** The default of `max_pending`, and what a small server lowers it to. A direct get batch of 32 MB must fit. */

@@ -7,14 +7,11 @@ Deno.test("buffers have their full size with 1 GB of memory, and if the memory i
   const usual = bufferSizes(0);
   assert.deepEqual(bufferSizes(1024 * MB), usual);
   assert.deepEqual(bufferSizes(64 * 1024 * MB), usual);
-  assert.equal(usual.publishes.waiting, 64 * MB);
 });
 
 Deno.test("buffers shrink with less memory, down to a usable minimum", () => {
-  assert.equal(bufferSizes(256 * MB).publishes.waiting, 16 * MB);
-  const { publishes, keptPublishes, log, readCaches, unconfirmed } = bufferSizes(16 * MB);
-  const least = [publishes.waiting, keptPublishes, log.windowBytes, log.cacheBytes, readCaches, unconfirmed];
-  assert.deepEqual(least.map((bytes) => bytes / MB), [2, 4, 1, 1, 1, 2]);
+  const { log, readCaches, unconfirmed } = bufferSizes(16 * MB);
+  assert.deepEqual([log.windowBytes, log.cacheBytes, readCaches, unconfirmed].map((bytes) => bytes / MB), [1, 1, 1, 2]);
   assert.deepEqual([64, 128, 512].map((memory) => bufferSizes(memory * MB).readCaches / MB), [1, 4, 64]);
 });
 

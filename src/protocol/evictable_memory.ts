@@ -7,6 +7,7 @@
  * - Only the largest holder is evicted from, so a flood of one kind or account does not displace a quiet one.
  */
 import { assert } from "./assert.ts";
+import { type BufferMemory, fixedBuffer } from "./memory_buffers.ts";
 
 export interface Evictable {
   /** Drops its oldest part, and reports its new size. Another holder's growth can cause this call. */
@@ -14,36 +15,35 @@ export interface Evictable {
 }
 
 export class EvictableMemory {
-  readonly #limit: () => number;
+  readonly #memory: BufferMemory;
   /** The bytes of each holder that has any. */
   readonly #held = new Map<Evictable, number>();
-  #total = 0;
 
-  constructor(limit: () => number = () => Infinity) {
-    this.#limit = limit;
+  constructor(memory: BufferMemory = fixedBuffer(Infinity)) {
+    this.#memory = memory;
   }
 
   get limit(): number {
-    return this.#limit();
+    return this.#memory.limit;
   }
 
   get total(): number {
-    return this.#total;
+    return this.#memory.bytes;
   }
 
   /** Records what the holder has now, in whole bytes. */
   set(holder: Evictable, bytes: number): void {
-    this.#total += bytes - (this.#held.get(holder) ?? 0);
+    this.#memory.add(bytes - (this.#held.get(holder) ?? 0));
     if (bytes === 0) this.#held.delete(holder);
     else this.#held.set(holder, bytes);
   }
 
   /** A holder calls this before it grows. */
   trim(): void {
-    for (const limit = this.#limit(); this.#total > limit;) {
-      const before = this.#total;
+    for (const limit = this.#memory.limit; this.#memory.bytes > limit;) {
+      const before = this.#memory.bytes;
       this.#largest()?.evictOldest();
-      assert(this.#total < before, "an eviction frees memory");
+      assert(this.#memory.bytes < before, "an eviction frees memory");
     }
   }
 

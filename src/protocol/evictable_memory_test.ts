@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fixedBuffer } from "./memory_buffers.ts";
 import fc from "fast-check";
 import { EvictableMemory } from "./evictable_memory.ts";
 
@@ -8,7 +9,8 @@ Deno.test("only the largest holder is evicted from, and only until the total is 
   const step = fc.tuple(fc.nat(3), fc.integer({ min: 1, max: 30 }), fc.nat(200));
   const property = fc.property(fc.array(step, { size: "large" }), (steps) => {
     let limit = 0;
-    const memory = new EvictableMemory(() => limit);
+    const buffer = fixedBuffer(limit);
+    const memory = new EvictableMemory(buffer);
     const sizes = (): number[] => holders.map(({ parts }) => sum(parts));
     const holders = Array.from({ length: 4 }, () => ({
       parts: [] as number[],
@@ -24,6 +26,7 @@ Deno.test("only the largest holder is evicted from, and only until the total is 
       holder.parts.push(size);
       memory.set(holder, sum(holder.parts));
       limit = newLimit;
+      Object.assign(buffer, { limit });
       memory.trim();
       assert.equal(memory.total, sum(sizes()));
       assert.ok(memory.total <= limit);

@@ -1,24 +1,29 @@
 /**
- * How a server divides its memory. A fixed part is for the runtime. Of the rest, the budget is for everything that grows with
- * clients or data, and buffers have what the budget does not use. All figures are estimates from counts, not measurements, so
- * the same state takes the same part of the budget after a restart and on every node.
+ * The ledger of a server's memory. A fixed base is for the runtime, and the rest is the pool. Two kinds of holder share the
+ * pool, both by the rule of `memory_rule.ts`:
+ *
+ * - Lasting holders share the budget, which is most of the pool. They are the connections, the subscriptions, and the state
+ *   that `server/memory/holders.ts` lists. Their sizes are estimates from counts, and buffers do not affect them, so the same
+ *   state gets the same answer after a restart and on every node.
+ * - The buffers of `memory_buffers.ts` share what the lasting holders leave of the pool.
+ *
+ * The ledger only holds numbers. Each owner records its own, and acts on its threshold.
  */
 import { assert } from "./assert.ts";
 import { CopyMemory } from "./copy_memory.ts";
 import { EvictableMemory } from "./evictable_memory.ts";
-import type { Millis } from "./units.ts";
+import { type BufferMemory, type BufferName, openBuffers } from "./memory_buffers.ts";
+import { chargeOf, thresholdOf } from "./memory_rule.ts";
 
 const MB = 1024 * 1024;
 /** The runtime, the code, the young generation and the buffers of a fixed size. A node also has the Raft log's. */
 const STANDALONE_BASE = 56 * MB, NODE_BASE = 72 * MB;
 /** A smaller server collects garbage sooner, and so still has this much beyond its base. */
 export const POOL_MIN = 16 * MB;
-/** What the budget leaves of the pool for buffers and garbage: these bytes, within these shares. */
+/** The budget leaves these bytes of the pool to buffers and garbage, but at least a tenth and at most a fifth of it. */
 const SPARE_BYTES = 14.4 * MB, SPARE_MIN = 0.1, SPARE_MAX = 0.2;
-/** The share of the buffers for messages that mirrors and sources have yet to store. */
-const COPIES_SHARE = 1 / 4;
-const WORK_SHARE = 1 / 8, BATCHES_SHARE = 1 / 3, EVICTABLE_SHARE = 1 / 3;
-const IN_FLIGHT_MIN = 1 / 3;
+/** The multiple of all lasting holders. */
+export const TIMES_FREE = 9;
 /** A read of small messages leaves many times its size as garbage. */
 const SCAN_SHARE = 1 / 256;
 
@@ -37,38 +42,17 @@ export const STATE_ITEMS = [
 export const INDEX_ITEMS = ["indexes", "message_ids", "schedules"] as const;
 /** What a byte of them counts for on a node. */
 export const NODE_COPIES = 2;
-/** What ends with a connection to this server. */
-export const CLIENT_ITEMS = ["connections", "subscriptions"] as const;
+
+/** The holders that end with a connection to this server, and their minimums as shares of the budget. */
+const CLIENT_MINIMUMS = { connections: 0.08, subscriptions: 0.02 } as const;
+const CLIENTS_MIN = CLIENT_MINIMUMS.connections + CLIENT_MINIMUMS.subscriptions;
 
 export type StateItem = typeof STATE_ITEMS[number];
-export type ClientItem = typeof CLIENT_ITEMS[number];
+export type ClientItem = keyof typeof CLIENT_MINIMUMS;
 /** In bytes. */
 export type StateMemory = Record<StateItem, number>;
 
-/**
- * The share of the budget up to which each class of state is admitted: for the state alone, and together with the clients.
- * Overwrites, acks, deletions and purges need no admission.
- */
-const CEILINGS = {
-  /** A key, a stream, a channel or a session. */
-  addition: { alone: 0.8, together: 0.88 },
-  /** A further message of a known subject, so that queues work beside a bucket that is refused. */
-  message: { alone: 0.84, together: 0.91 },
-  /** A consumer, or a pending message, which a client may need to drain a stream. */
-  reader: { alone: 0.88, together: 0.94 },
-  /** The first subscription of an admitted MQTT client. In a burst, connections fill the budget before any of them subscribes. */
-  firstSubscription: { alone: 0.88, together: 1 },
-} as const;
-
-export type StateClass = keyof typeof CEILINGS;
-
-/** Of what the state leaves, clients spare these bytes, within these shares, for their sockets in the kernel and their garbage. */
-const OVERHEAD_BYTES = 24 * MB, OVERHEAD_MIN = 0.2, OVERHEAD_MAX = 0.3;
-/** They get this share of the budget whatever the state takes, so an operator can connect. */
-const CLIENTS_MIN = 0.1;
-const MANY_CLIENTS = 0.2;
-const SUBSCRIPTIONS_MORE = 0.02;
-/** With less room than this share, the server warns. */
+/** With less room than this share of the budget, the server warns. Clients that take more keep small buffers. */
 export const SHORT_SHARE = 0.2;
 
 /** A start loads this share of the budget in any case, and more until the process has this share of its limit. */
@@ -77,13 +61,17 @@ const START_MIN = 0.92, PROCESS_MAX = 0.85;
 /** What a node tells its leader, which knows the state. In bytes. */
 export interface MemoryReport {
   readonly capacity: number;
+  /** The charge of its connections and subscriptions. */
   readonly clients: number;
 }
 
-/** Returns by how much the state may grow in this class. It is negative above the ceiling. */
-export function roomForState({ capacity, clients }: MemoryReport, state: number, kind: StateClass): number {
-  const { alone, together } = CEILINGS[kind];
-  return Math.min(alone * capacity, together * capacity - clients) - state;
+/**
+ * Returns by how much a holder of state may grow on a node. It is negative above the threshold. `charged` is the charge of all
+ * state, which includes the holder's.
+ */
+export function roomForState({ capacity, clients }: MemoryReport, charged: number, held: number, minimum = 0): number {
+  const free = capacity - charged - Math.max(clients, CLIENTS_MIN * capacity);
+  return thresholdOf({ minimum, timesFree: TIMES_FREE }, held, free, capacity) - held;
 }
 
 export function emptyStateMemory(): StateMemory {
@@ -98,31 +86,25 @@ export interface ProcessMemory {
 }
 
 export class MemoryBudget implements MemoryReport {
-  /** The memory beyond the base, of which the budget is a share. */
+  /** The memory beyond the base. */
   readonly pool: number;
+  /** The budget. */
   readonly capacity: number;
   readonly held: Record<ClientItem, number> = { connections: 0, subscriptions: 0 };
-  readonly copies: CopyMemory = new CopyMemory(() => COPIES_SHARE * this.bufferShare * this.pool);
-  readonly evictable: EvictableMemory = new EvictableMemory(() => EVICTABLE_SHARE * this.bufferShare * this.pool);
-  /** The requests across accounts that await replies. An eviction changes interest, so no cache lookup may cause one. */
-  readonly awaitedReplies: EvictableMemory = new EvictableMemory(() => 2 * this.workBytes);
+  readonly buffers: Readonly<Record<BufferName, BufferMemory>>;
+  readonly copies: CopyMemory;
+  readonly evictable: EvictableMemory;
+  /** An eviction changes interest, so these are apart from the caches, whose lookups must not cause one. */
+  readonly awaitedReplies: EvictableMemory;
   /** The connections that were refused for memory since the start. */
   refusedConnections = 0;
-  /** The bytes of the open atomic batches of all accounts. */
-  openBatchBytes = 0;
-  /** Brings the state's figures up to date, if they are older than `age`. The streaming server sets it. */
-  refresh: (age?: Millis) => void = () => {};
-  /**
-   * Returns a promise if a stored message of `bytes` must not be read for a client now, because too much output waits. The
-   * caller asks again after it. The embedded NATS server sets it.
-   */
-  waitForOutput: (bytes: number) => Promise<void> | undefined = () => undefined;
-  /** Returns a promise while publishers must wait for the clients that keep reading. The embedded NATS server sets it. */
-  waitForReaders: () => Promise<void> | undefined = () => undefined;
-  /** Whether stored state has yet to be read, and is not counted. The streaming server sets it. */
-  isLoading: () => boolean = () => false;
+  /** The number of loads of stored state in progress. The ledger does not have their memory yet. */
+  loads = 0;
   #items = emptyStateMemory();
   #state = 0;
+  #unusedMinimums = 0;
+  /** What a byte of a client counts for. Its socket takes memory in the kernel too, and its traffic leaves garbage. */
+  readonly #clientWeight: number;
   readonly #limit: number;
   readonly #process: ProcessMemory;
 
@@ -131,39 +113,39 @@ export class MemoryBudget implements MemoryReport {
     this.#limit = limit || Infinity;
     this.#process = process;
     this.pool = Math.max(POOL_MIN, this.#limit - (isClustered ? NODE_BASE : STANDALONE_BASE));
-    this.capacity = Math.floor(this.pool * (1 - Math.min(SPARE_MAX, Math.max(SPARE_MIN, SPARE_BYTES / this.pool))));
+    const share = 1 - Math.min(SPARE_MAX, Math.max(SPARE_MIN, SPARE_BYTES / this.pool));
+    this.capacity = Math.floor(share * this.pool);
+    this.#clientWeight = 1 / share;
+    this.buffers = openBuffers(this);
+    this.copies = new CopyMemory(this.buffers.copies);
+    this.evictable = new EvictableMemory(this.buffers.caches);
+    this.awaitedReplies = new EvictableMemory(this.buffers.awaitedReplies);
   }
 
   get clients(): number {
-    return this.held.connections + this.held.subscriptions;
+    return this.#chargeOf("connections") + this.#chargeOf("subscriptions");
   }
 
   get state(): number {
     return this.#state;
   }
 
+  /** The state, and what its holders have not used of their minimums. */
+  get chargedState(): number {
+    return this.#state + this.#unusedMinimums;
+  }
+
+  /** What the state and the clients take, without minimums and weights. */
+  get used(): number {
+    return this.#state + this.held.connections + this.held.subscriptions;
+  }
+
   get items(): Readonly<Record<StateItem | ClientItem, number>> {
     return { ...this.#items, ...this.held };
   }
 
-  /** The part of its usual size that a buffer may have now. */
-  get bufferShare(): number {
-    return Math.max(SPARE_MIN, 1 - (this.#state + this.clients) / this.pool);
-  }
-
-  /** The bytes that the objects of one kind of work in flight may take. They leave a multiple of that as garbage. */
-  get workBytes(): number {
-    return WORK_SHARE * this.bufferShare * this.pool;
-  }
-
-  /** The limit of {@link openBatchBytes}. A commit copies its batch twice. */
-  get openBatchesMax(): number {
-    return BATCHES_SHARE * this.bufferShare * this.pool;
-  }
-
-  /** As {@link bufferShare}, for publishes in flight. A full server still needs room for several of the largest. */
-  get inFlightShare(): number {
-    return Math.max(IN_FLIGHT_MIN, this.bufferShare);
+  get roomForBuffers(): number {
+    return this.pool - this.used;
   }
 
   /** The most bytes that a pass over a whole stream reads between two calls of {@link reclaim}. */
@@ -171,10 +153,11 @@ export class MemoryBudget implements MemoryReport {
     return Math.floor(this.pool * SCAN_SHARE);
   }
 
-  /** Whether a refusal is near. */
+  /** Whether a refusal is near. No holder of state is larger than all state. */
   get isShort(): boolean {
-    const room = Math.min(roomForState(this, this.#state, "addition"), this.#roomForClients);
-    return room < SHORT_SHARE * this.capacity;
+    const forState = roomForState(this, this.chargedState, this.#state);
+    return Math.min(forState, this.#roomFor("connections"), this.#roomFor("subscriptions")) <
+      SHORT_SHARE * this.capacity;
   }
 
   /**
@@ -211,7 +194,6 @@ export class MemoryBudget implements MemoryReport {
 
   /** Whether a node can copy its indexes. Admitted state includes that copy, so only a larger one depends on the process. */
   admitsSnapshot(): boolean {
-    this.refresh(0);
     return this.#state <= this.capacity ||
       (this.#process.ownMemory?.() ?? 0) + this.#indexed / NODE_COPIES <= this.#limit;
   }
@@ -221,9 +203,10 @@ export class MemoryBudget implements MemoryReport {
     this.#process.reclaimMemory?.(true);
   }
 
-  setState(items: StateMemory): void {
+  setState(items: StateMemory, unusedMinimums = 0): void {
     this.#items = items;
     this.#state = STATE_ITEMS.reduce((sum, item) => sum + items[item], 0);
+    this.#unusedMinimums = unusedMinimums;
   }
 
   /** Counts what a client has taken, or, if `bytes` is negative, released. */
@@ -232,37 +215,37 @@ export class MemoryBudget implements MemoryReport {
     assert(this.held[item] >= 0, "clients release no more memory than they have taken");
   }
 
-  /** A connection that was admitted needs a few subscriptions, so those may go a little further. */
+  /** Whether a connection of this size fits. */
+  admitsClient(bytes: number): boolean {
+    return this.#clientWeight * bytes <= this.#roomFor("connections");
+  }
+
   admitsSubscription(bytes: number): boolean {
-    return this.admitsClient(bytes - SUBSCRIPTIONS_MORE * this.capacity) ||
-      this.clients + bytes <= Math.min((1 - OVERHEAD_MIN) * this.capacity, this.capacity - this.#state);
+    return this.#clientWeight * bytes <= this.#roomFor("subscriptions");
   }
 
   /** Whether connections must not enlarge their buffers merely for speed. */
   get hasManyClients(): boolean {
-    return this.clients > MANY_CLIENTS * this.capacity;
+    return this.held.connections + this.held.subscriptions > SHORT_SHARE * this.capacity;
   }
 
   /** Whether connections must return the buffers that they do not use. */
   get isShortForClients(): boolean {
-    return this.#roomForClients < CLIENTS_MIN * this.capacity;
+    return this.#roomFor("connections") < CLIENTS_MIN * this.capacity;
   }
 
   /** Whether new connections must wait, because they could take the room of the state that is being loaded. */
   get defersClients(): boolean {
-    return this.clients > CLIENTS_MIN * this.capacity && this.isLoading();
+    return this.loads > 0 && this.#chargeOf("connections") > CLIENT_MINIMUMS.connections * this.capacity;
   }
 
-  /** Whether a connection of this size fits. */
-  admitsClient(bytes: number): boolean {
-    if (this.clients + bytes <= CLIENTS_MIN * this.capacity) return true;
-    this.refresh();
-    return bytes <= this.#roomForClients;
+  #chargeOf(item: ClientItem): number {
+    return chargeOf({ minimum: CLIENT_MINIMUMS[item] * this.capacity }, this.#clientWeight * this.held[item]);
   }
 
-  get #roomForClients(): number {
-    const { capacity } = this, left = capacity - this.#state;
-    const overhead = Math.min(OVERHEAD_MAX, Math.max(OVERHEAD_MIN, OVERHEAD_BYTES / left));
-    return Math.max(CLIENTS_MIN * capacity, (1 - overhead) * left) - this.clients;
+  #roomFor(item: ClientItem): number {
+    const { capacity } = this, held = this.#clientWeight * this.held[item];
+    const terms = { minimum: CLIENT_MINIMUMS[item] * capacity, timesFree: TIMES_FREE };
+    return thresholdOf(terms, held, capacity - this.chargedState - this.clients, capacity) - held;
   }
 }

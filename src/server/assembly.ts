@@ -3,6 +3,7 @@ import { roomOn } from "../protocol/disk_budget.ts";
 import type { ClusterClock } from "../ports/clock.ts";
 import type { Journal } from "../ports/journal.ts";
 import { LimitedLog } from "../ports/limited_log.ts";
+import { NO_OUTPUT } from "../ports/output_pace.ts";
 import type { Corruption } from "../ports/store.ts";
 import { required } from "../protocol/assert.ts";
 import type { Nuid } from "../protocol/nuid.ts";
@@ -20,14 +21,10 @@ import type { ServerDependencies } from "./server_dependencies.ts";
 import { HealthMonitor, type Place } from "./health_monitor.ts";
 import { UserBus } from "./user_bus.ts";
 import type { Broker } from "./mqtt/mod.ts";
-import { MemoryBudget } from "../protocol/memory_budget.ts";
 import { MemoryAdmission, memoryWarnings } from "./memory/mod.ts";
 
 /** What a publish in flight is taken to add to an index: a new key. */
 const UNSTORED_MESSAGE_BYTES = 110;
-
-/** What the memory store takes for a message beyond its bytes. */
-const HELD_MESSAGE_BYTES = 24;
 
 /** The components that exist before assembly. */
 export interface Core {
@@ -72,34 +69,36 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
   const earlyRequests = partitions === undefined ? undefined : new EarlyRequests(clock);
   const delivered = (count: number) => memory.delivered(count);
   const outbound = new Outbound({ bus, journal, recorder, timers, clock, log, delivered });
-  const { memory: budget = new MemoryBudget() } = deps;
-  const memory: MemoryAdmission = new MemoryAdmission({ budget, machine, journal, outbound, clock, ...settings });
+  const { memory: budget, output = NO_OUTPUT } = deps;
+  const stored = recorder.channels;
+  const memory: MemoryAdmission = new MemoryAdmission({
+    budget,
+    machine,
+    journal,
+    outbound,
+    output,
+    clock,
+    stored,
+    ...settings,
+  });
   const reader = new MessageReader({ machine, recorder, journal, losses: core.losses, clock, log });
   const common = {
     ...{ machine, recorder, reader, journal, outbound, bus },
     ...{ clock, log, refusals, info, earlyRequests, clustered, memory },
   };
-  const publisher = new Publisher({
-    ...common,
-    batchMessages: settings.batchMessages,
-    budget: settings.buffers?.publishes,
-  });
+  const publisher = new Publisher({ ...common, batchMessages: settings.batchMessages });
   memory.include((sums) => {
-    sums.indexes += UNSTORED_MESSAGE_BYTES * publisher.unstoredCount;
-    if (!memory.holdsMessages) return;
-    for (const { messages } of recorder.channels.values()) {
-      sums.messages += messages.bytes + HELD_MESSAGE_BYTES * messages.count;
-    }
+    sums.indexes += memory.copies * UNSTORED_MESSAGE_BYTES * publisher.unstoredCount;
+    return 0;
   });
   const deliverer = new Deliverer({ ...common, timers, readBytes: settings.buffers?.deliveries });
   const sessions = new Sessions({ ...common, publisher, heartbeatTimeout: settings.heartbeatTimeout });
   const subscriptions = new Subscriptions({ ...common, publisher, deliverer, partitions, nuid, ...settings });
   const handlers = { sessions, publisher, subscriptions };
   const router = new Router(bus, handlers);
-  const keptBytes = settings.buffers?.keptPublishes;
   const failover = clustered ? required(deps.failover, "the code for a leader change") : undefined;
   const buffers = failover &&
-    new failover.Failover({ bus, clock, handlers, machine, keptBytes, memory: budget.evictable });
+    new failover.Failover({ bus, clock, handlers, machine, budget });
   const expiry = new Expiry(common);
   const commands = {
     ...common,
@@ -124,13 +123,8 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     withdraw: buffers?.withdrawPublishes,
   });
   const mqtt = jetstream && deps.mqtt?.({ ...common, publisher, ready: jetstream.ready });
-  if (mqtt !== undefined) memory.include((sums) => void (sums.sessions += mqtt.memory));
-  let isIndexing = jetstream !== undefined && !deps.settings.clustered;
-  void jetstream?.ready.then(() => {
-    isIndexing = false;
-    memory.invalidate();
-  });
-  memory.budget.isLoading = () => isIndexing || mqtt?.isLoading === true;
+  if (mqtt !== undefined) memory.include((sums) => mqtt.countMemory(sums));
+  if (jetstream !== undefined && !clustered) void jetstream.ready.then(memory.beginLoad());
   const { administration: load } = deps;
   // A second loader would delete the streams that the first one is loading.
   let detached: Promise<(account: string) => StreamLoader> | undefined;
@@ -183,7 +177,7 @@ export function assemble(deps: ServerDependencies & { readonly clock: ClusterClo
     processWarnings: deps.processWarnings,
     settingDigests: deps.settingDigests,
   });
-  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, memory: budget };
+  const replicaDeps = { machine, recorder, reader, outbound, clock, belongTo, damages, limits, memory };
   const published = (channels: ReadonlySet<string>) => deliverer.channels(channels);
   const replica = new Replica({ ...replicaDeps, health, listener: leaderRole, published, recent: buffers?.recent });
   return {

@@ -212,7 +212,7 @@ export class StreamingServer {
 
   /** The memory budget, with the state as it is now. */
   get memory(): { readonly budget: MemoryBudget; readonly refused: number } {
-    this.#parts.memory.budget.refresh();
+    this.#parts.memory.count();
     return this.#parts.memory;
   }
 

@@ -19,6 +19,7 @@ import type { Diagnosis, DiagnosisScope } from "../protocol/monitoring/diagnosis
 import type { Refusal } from "../protocol/operations/outcomes.ts";
 import type { Broker, BrokerDependencies } from "./mqtt/mod.ts";
 import type { FailoverModule } from "./failover/mod.ts";
+import type { OutputPace } from "../ports/output_pace.ts";
 import type { MemoryBudget } from "../protocol/memory_budget.ts";
 
 export interface ServerSettings extends MachineSettings {
@@ -39,8 +40,10 @@ export interface ServerDependencies {
   readonly settings: ServerSettings;
   readonly store: Store;
   readonly bus: MessageBus;
-  /** Shared with the embedded NATS server. Absent: there is no limit. */
-  readonly memory?: MemoryBudget | undefined;
+  /** Shared with the embedded NATS server. */
+  readonly memory: MemoryBudget;
+  /** Absent without the embedded NATS server. */
+  readonly output?: OutputPace | undefined;
   /** With partitioning, the channels that this server owns. */
   readonly partitions?: Partitions;
   /** Required in a cluster. */

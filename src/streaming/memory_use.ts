@@ -2,7 +2,15 @@
 import type { StateMemory } from "../protocol/memory_budget.ts";
 import { tokenCount } from "../protocol/subjects/subjects.ts";
 import { STREAM_KEY } from "../protocol/jetstream/core.ts";
-import { consumerKey, type Context, isFull, PENDING_UNLIMITED, type State, type Stream } from "./core/mod.ts";
+import {
+  type Channel,
+  consumerKey,
+  type Context,
+  isFull,
+  PENDING_UNLIMITED,
+  type State,
+  type Stream,
+} from "./core/mod.ts";
 import type { SetBudget } from "../protocol/operations/operations.ts";
 import type { Outcome } from "../protocol/operations/outcomes.ts";
 
@@ -25,6 +33,9 @@ export const MEMORY_OF = {
   /** A token of a subject or a filter is a node in several tries. */
   token: 256,
 } as const;
+
+/** The minimums of a stream's messages and of all STAN clients. */
+export const MESSAGES_MIN = 3_000, STAN_CLIENTS_MIN = 64 * MEMORY_OF.stanClient;
 
 /** The figures of a stream and a consumer include this many tokens. */
 const USUAL_TOKENS = 64;
@@ -59,20 +70,35 @@ function memoryOfIndex({ index, counters }: Stream): number {
   return (index?.memory ?? 0) + MEMORY_OF.counter * counters.size;
 }
 
-/** Adds the state's memory to `sums`. It visits each channel and each subscription once. */
-export function countMemory({ channels, clients }: State, sums: StateMemory): void {
+/** Returns what a channel's consumers and subscriptions take, without their pending messages. */
+export function memoryOfReaders({ subscriptions, consumers }: Channel): number {
+  let bytes = MEMORY_OF.subscription * subscriptions.size;
+  for (const { config } of consumers.values()) bytes += MEMORY_OF.consumer + memoryOfConfig(config);
+  return bytes;
+}
+
+/**
+ * Adds the state's memory to `sums`, and returns what its holders have not used of their minimums. A byte of an index counts
+ * `copies` times. It visits each channel and each subscription once.
+ */
+export function countMemory({ channels, clients }: State, sums: StateMemory, copies = 1): number {
   sums.sessions += MEMORY_OF.stanClient * clients.size;
-  for (const { stream, subscriptions, consumers } of channels.values()) {
+  let unused = Math.max(0, STAN_CLIENTS_MIN - MEMORY_OF.stanClient * clients.size);
+  for (const channel of channels.values()) {
+    const { stream, subscriptions } = channel;
     sums.streams += MEMORY_OF.channel;
-    sums.consumers += MEMORY_OF.subscription * subscriptions.size;
+    sums.consumers += memoryOfReaders(channel);
     for (const { pending } of subscriptions.values()) sums.pending_messages += MEMORY_OF.pendingMessage * pending.size;
     if (stream === undefined) continue;
-    for (const { config } of consumers.values()) sums.consumers += MEMORY_OF.consumer + memoryOfConfig(config);
+    const index = copies * memoryOfIndex(stream), ids = copies * stream.ids.memory;
+    const schedules = copies * MEMORY_OF.schedule * (stream.schedules?.size ?? 0);
     sums.streams += MEMORY_OF.stream + memoryOfConfig(stream.config);
-    sums.indexes += memoryOfIndex(stream);
-    sums.message_ids += stream.ids.memory;
-    sums.schedules += MEMORY_OF.schedule * (stream.schedules?.size ?? 0);
+    sums.indexes += index;
+    sums.message_ids += ids;
+    sums.schedules += schedules;
+    unused += Math.max(0, MESSAGES_MIN - index - ids - schedules);
   }
+  return unused;
 }
 
 /**

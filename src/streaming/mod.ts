@@ -121,7 +121,16 @@ export {
   SubjectPatterns,
   TTL_BYTES,
 } from "./contents/mod.ts";
-export { countMemory, MEMORY_OF, memoryOfDefinition, memoryOfMessages, memoryOfRecord } from "./memory_use.ts";
+export {
+  countMemory,
+  MEMORY_OF,
+  memoryOfDefinition,
+  memoryOfMessages,
+  memoryOfReaders,
+  memoryOfRecord,
+  MESSAGES_MIN,
+  STAN_CLIENTS_MIN,
+} from "./memory_use.ts";
 export { standaloneRecords } from "./standalone_records.ts";
 export { loadingChannel } from "./stream_load.ts";
 export { DIGEST_SCHEME } from "./digest.ts";

@@ -78,6 +78,7 @@ export const embeddedNats: BusPlugin = {
       ...(routes === undefined ? {} : { routeUrl: `nats://${hostPort(routes.host, routes.port)}` }),
       ...(server.webSocketUrl === "" ? {} : { webSocketUrl: server.webSocketUrl }),
       ...(leaves && { leafUrl: `nats://${hostPort(leaves.host, leaves.port)}` }),
+      output: server.clients.output,
       ...(server.mqtt && { mqtt: server.mqtt, mqttUrl: server.mqtt.url }),
       announce() {
         server.leaves.announce();

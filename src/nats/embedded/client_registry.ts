@@ -37,8 +37,6 @@ export class ClientRegistry extends ServerComponent implements ServerWithPorts {
   constructor(server: ServerComponent & ShownServer, deps: ClientRegistryDependencies) {
     super(server);
     this.#server = server;
-    this.memory.waitForOutput = (bytes) => this.output.wait(bytes);
-    this.memory.waitForReaders = () => this.output.pause;
     this.#authority = deps.authority;
     this.globalAccount = deps.globalAccount;
     this.tracing = deps.tracing;

@@ -6,7 +6,7 @@ import type { Network } from "../../ports/network.ts";
 import type { PasswordHasher } from "../../ports/password_hasher.ts";
 import type { Random } from "../../ports/random.ts";
 import { CORE_NATS_VERSION, JETSTREAM_NATS_VERSION } from "../../protocol/nats_version.ts";
-import { accountMemory, bufferSizes, type MemoryLimits, outputMemory } from "../../protocol/buffer_sizes.ts";
+import { accountMemory, bufferSizes, type MemoryLimits } from "../../protocol/buffer_sizes.ts";
 import { Nuid } from "../../protocol/nuid.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type ClusterView, initialCluster } from "./cluster_view.ts";
@@ -17,7 +17,7 @@ import { PeerOutput, Slabs, Turn } from "./output/mod.ts";
 import type { ServerKey } from "./security/mod.ts";
 import { CloseQueue, FrameMemory, InputBuffers, type SessionHost } from "./sessions/mod.ts";
 import { Totals } from "./totals.ts";
-import { MemoryBudget, POOL_MIN } from "../../protocol/memory_budget.ts";
+import { MemoryBudget } from "../../protocol/memory_budget.ts";
 
 /** The memory of a TLS handshake in progress. */
 const HANDSHAKE_BYTES = 48 * 1024;
@@ -66,8 +66,6 @@ export abstract class ServerComponent {
   readonly handshakes: SessionHost["handshakes"];
   /** The bytes that the subscriptions of one account may take. */
   readonly accountMemory: number;
-  /** The bytes of output that may wait for all clients together. */
-  readonly outputMemory: number;
   readonly peerOutput: PeerOutput;
   readonly totals: Totals;
   protected readonly shared: SharedState;
@@ -92,16 +90,11 @@ export abstract class ServerComponent {
     this.slabs = other?.slabs ?? new Slabs(this.memory.pool);
     const { logins } = bufferSizes(usage?.memoryLimit);
     this.loginBuffers = other?.loginBuffers ?? new InputBuffers(logins, options.reclaimMemory);
-    this.frameMemory = other?.frameMemory ?? new FrameMemory({
-      // A complete frame is copied at least once on its way.
-      bytes: () => Math.floor(this.memory.bufferShare * this.accountMemory / 2),
-      reclaim: () => this.reclaimIfGrown(),
-    }, clock);
+    const { frames, peerOutput } = this.memory.buffers;
+    this.frameMemory = other?.frameMemory ?? new FrameMemory(frames, clock, () => this.reclaimIfGrown());
     this.accountMemory = accountMemory(usage);
     this.handshakes = other?.handshakes ?? { count: 0, limit: Math.floor(this.accountMemory / HANDSHAKE_BYTES) };
-    this.outputMemory = outputMemory(usage);
-    this.peerOutput = other?.peerOutput ??
-      new PeerOutput(() => this.memory.bufferShare * Math.max(this.outputMemory, POOL_MIN));
+    this.peerOutput = other?.peerOutput ?? new PeerOutput(peerOutput);
     this.totals = other?.totals ?? new Totals();
     this.shared = other?.shared ?? {
       ...{ options, cluster: initialCluster(options.cluster), lameDuckMode: false },

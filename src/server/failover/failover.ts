@@ -6,7 +6,7 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { DecisionObserver } from "../../ports/journal.ts";
 import type { BusSubscription, Inbound, MessageBus } from "../../ports/message_bus.ts";
-import type { EvictableMemory } from "../../protocol/evictable_memory.ts";
+import type { MemoryBudget } from "../../protocol/memory_budget.ts";
 import type { PackedMessages } from "../../protocol/operations/operations.ts";
 import type { Steps } from "../../protocol/steps.ts";
 import type { ServerInfo } from "../../protocol/messages/stored_records.ts";
@@ -45,18 +45,16 @@ export class Failover {
   #publishing: BusSubscription | undefined;
   #subscribeToPublishes: () => BusSubscription | undefined = () => undefined;
 
-  /** `keptBytes` limits the buffer of publishes, and `memory` the others. */
   constructor(
     deps: {
       bus: MessageBus;
       clock: Clock;
       handlers: RequestHandlers;
       machine: Machine;
-      keptBytes?: number | undefined;
-      memory?: EvictableMemory;
+      budget: MemoryBudget;
     },
   ) {
-    const { bus, clock, handlers, machine, memory } = deps;
+    const { bus, clock, handlers, machine, budget: { evictable: memory, buffers } } = deps;
     const { publisher } = handlers;
     const { ledger } = publisher.replies;
     this.#bus = bus;
@@ -66,7 +64,7 @@ export class Failover {
     this.#startedAt = clock.now();
     this.#decisions = new DecisionTracker(ledger, clock, memory);
     const stored = this.#decisions.publishes;
-    this.#publishes = new PublishReplay({ clock, publisher, stored, ledger, maxBytes: deps.keptBytes });
+    this.#publishes = new PublishReplay({ clock, publisher, stored, ledger, memory: buffers.keptPublishes });
     this.#timeouts = new OutageTimeouts(bus, () => this.#publishes.stanPublishes);
     const connectionOf = (clientId: string) => machine.state.clients.get(clientId);
     this.#requests = new StanReplay({ clock, ledger, memory, connectionOf });
@@ -123,7 +121,7 @@ export class Failover {
     const [hasLeader, now] = [this.#followsLeader || this.#decisions.isLeading, this.#clock.now()];
     this.#pings?.maintain(hasLeader, now);
     this.#timeouts.maintain(hasLeader, now);
-    this.#publishes.maintain(this.#handlers.publisher.share);
+    this.#publishes.maintain();
     this.#requests.maintain();
     this.#decisions.maintain();
   }

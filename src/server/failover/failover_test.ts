@@ -1,5 +1,6 @@
 /** Which node of a cluster executes client requests, in virtual time. */
 import assert from "node:assert/strict";
+import { MemoryBudget } from "../../protocol/memory_budget.ts";
 import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
@@ -41,7 +42,7 @@ class Fixture {
     const handlers = { publisher, sessions: { close: note("close") }, subscriptions: {} } as never;
     const { clock, machine } = this;
     const bus = this.net.connect("node");
-    this.buffers = new Failover({ bus, clock, handlers, machine });
+    this.buffers = new Failover({ bus, clock, handlers, machine, budget: new MemoryBudget() });
     this.buffers.listen(serverInfo("cid", "_STAN.discover", ""));
   }
 

@@ -1,7 +1,8 @@
 /** Buffers the publishes that a follower receives. When it becomes leader, it replays the undecided ones. */
 import type { Clock } from "../../ports/clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
-import { bufferSizes } from "../../protocol/buffer_sizes.ts";
+import { EvictableMemory } from "../../protocol/evictable_memory.ts";
+import type { BufferMemory } from "../../protocol/memory_buffers.ts";
 import type { RequestKey } from "../../protocol/operations/request_keys.ts";
 import { runAtOnce, type Steps } from "../../protocol/steps.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
@@ -18,6 +19,9 @@ export interface TakeLate {
   replay(message: Inbound): void;
 }
 
+/** A server with ample memory keeps no more. */
+const KEPT_BYTES_MAX = 64 * 1024 * 1024;
+
 export class PublishReplay {
   readonly #clock: Clock;
   readonly #publisher: Publisher;
@@ -27,7 +31,6 @@ export class PublishReplay {
   readonly #buffer: RequestBuffer<TakeLate | undefined>;
   /** Set from {@link prepare} until {@link release}. */
   #known: KnownPublishes | undefined;
-  readonly #maxBytes: number;
   readonly #arrival: ArrivalTime;
 
   constructor(
@@ -36,7 +39,7 @@ export class PublishReplay {
       publisher: Publisher;
       stored: RecentPublishes;
       ledger: RequestLedger;
-      maxBytes?: number | undefined;
+      memory: BufferMemory;
     },
   ) {
     this.#clock = deps.clock;
@@ -44,8 +47,7 @@ export class PublishReplay {
     this.#publisher = deps.publisher;
     this.#stored = deps.stored;
     this.#ledger = deps.ledger;
-    this.#maxBytes = deps.maxBytes ?? bufferSizes().keptPublishes;
-    this.#buffer = new RequestBuffer(Windows.publish, this.#maxBytes);
+    this.#buffer = new RequestBuffer(Windows.publish, KEPT_BYTES_MAX, new EvictableMemory(deps.memory));
   }
 
   /** Does the slow part of {@link release} in advance: indexes the stored publishes, and drops the decided ones. */
@@ -114,9 +116,7 @@ export class PublishReplay {
     return this.#buffer.peek(-Infinity).filter(({ tag }) => tag === undefined);
   }
 
-  /** `share` is the part of its usual size that the buffer may have from now on. */
-  maintain(share = 1): void {
-    this.#buffer.maxBytes = share * this.#maxBytes;
+  maintain(): void {
     this.#buffer.maintain(this.#clock.now());
   }
 

@@ -1,5 +1,6 @@
 /** Publishes that are buffered until this node leads, in virtual time. */
 import assert from "node:assert/strict";
+import { fixedBuffer } from "../../protocol/memory_buffers.ts";
 import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
@@ -31,6 +32,7 @@ class Fixture {
     this.buffer = new PublishReplay({
       clock: this.clock,
       ledger: this.ledger,
+      memory: fixedBuffer(Infinity),
       publisher: {
         handleLate: (message: Inbound, known: KnownPublishes) => {
           assert.equal(known, this.known);

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../tests/support/virtual/ample_memory.ts";
+import { fixedBuffer } from "../../protocol/memory_buffers.ts";
 import { recorderOf } from "../../../tests/support/machine/recorder.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { EvictableMemory } from "../../protocol/evictable_memory.ts";
@@ -96,6 +98,7 @@ class Node {
   readonly machine = new Machine({ heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1 });
   readonly decisions = new DecisionTracker(new RequestLedger(), this.clock);
   readonly replica = new Replica({
+    memory: ampleMemory(),
     ...{ machine: this.machine, clock: this.clock, recent: this.decisions.publishes, listener: { restored() {} } },
     ...{
       recorder: recorderOf(openMemoryStore({ limits: { maxChannels: 0, global: UNLIMITED } })),
@@ -188,7 +191,7 @@ function text(ascii: string): Uint8Array {
 }
 
 Deno.test("publishes beyond the memory count as forgotten, and a new leader adds a limited number of keys", () => {
-  const memory = new EvictableMemory(() => 2 ** 21);
+  const memory = new EvictableMemory(fixedBuffer(2 ** 21));
   const recent = new RecentPublishes(1_000, memory);
   const add = (time: number) => recent.add(messages(...Array.from({ length: 4_096 }, (_, i) => `${time}.${i}`)), time);
   for (let time = 0; time < 10; time++) add(time);

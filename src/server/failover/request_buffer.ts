@@ -78,7 +78,7 @@ export class Buffered<Tag> {
 export class RequestBuffer<Tag> implements Evictable {
   readonly #memory: EvictableMemory;
   readonly #maxAge: Millis;
-  maxBytes: number;
+  readonly maxBytes: number;
   #slabs: Slab<Tag>[] = [];
   #bytes = 0;
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fixedBuffer } from "../../protocol/memory_buffers.ts";
 import type { Inbound } from "../../ports/message_bus.ts";
 import { EvictableMemory } from "../../protocol/evictable_memory.ts";
 import { runAtOnce } from "../../protocol/steps.ts";
@@ -44,7 +45,7 @@ Deno.test("the oldest requests are dropped by age and by size, and reused slabs 
       750_000,
     ]] as const
   ) {
-    const buffer = new RequestBuffer<string>(maxAge, maxBytes, new EvictableMemory(() => shared));
+    const buffer = new RequestBuffer<string>(maxAge, maxBytes, new EvictableMemory(fixedBuffer(shared)));
     for (let i = 0; i < 20_000; i++) buffer.keep(inbound(`a.${i}`, "in", "+ACK"), "", i);
     const left = buffer.peek(0).map(shown);
     assert.ok(left.length >= 4_000 && left.length <= 5_120, `${left.length}`);

@@ -55,7 +55,7 @@ export interface AccountDependencies
     Omit<PatternMemoryDependencies, "machine"> {
   readonly journal: Journal;
   readonly reader: MessageReader;
-  readonly memory?: MemoryAdmission | undefined;
+  readonly memory: MemoryAdmission;
   readonly nuid: Nuid;
   readonly log: Log;
   /** The name of the NATS cluster; empty if it has none. */

@@ -4,34 +4,35 @@
  * Invariants:
  * - What was admitted is counted from then on: as a debit until the next count, and then as state or as in flight.
  * - Whatever frees memory, or takes none, is never refused.
- * - Far from the limit, an admission is one subtraction.
+ * - Far from the limit, an admission is one subtraction. Near it, the size of the holder that would grow decides.
  */
 import type { Clock } from "../../ports/clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
-import { StoreFailed } from "../../ports/store.ts";
+import type { OutputPace } from "../../ports/output_pace.ts";
+import { type MessageLog, StoreFailed } from "../../ports/store.ts";
 import { assert } from "../../protocol/assert.ts";
 import {
   emptyStateMemory,
-  INDEX_ITEMS,
   type MemoryBudget,
   type MemoryReport,
   NODE_COPIES,
   roomForState,
   SHORT_SHARE,
-  type StateClass,
   type StateMemory,
 } from "../../protocol/memory_budget.ts";
+import { chargeOf } from "../../protocol/memory_rule.ts";
 import type { Millis } from "../../protocol/units.ts";
-import { countMemory, type Machine, MEMORY_OF } from "../../streaming/mod.ts";
+import { type Channel, countMemory, type Machine, MEMORY_OF } from "../../streaming/mod.ts";
+import { type Holder, memoryOfHeld, messagesOf, type Storage } from "./holders.ts";
 import { memberBudgets, type Members } from "./member_budgets.ts";
 
 /** The state is counted again when this share of the budget has been admitted. */
 const DEBIT_SHARE = 1 / 32;
 /** The share of the budget that may become pending between two counts. */
 const PENDING_SHARE = 4 * DEBIT_SHARE;
-/** The age up to which a count serves for a refusal, for a client, and for monitoring. */
-const REFUSAL_AGE: Millis = 50, CLIENT_AGE: Millis = 1_000, IDLE_AGE: Millis = 5_000;
-/** The same for monitoring while no channel changes. */
+/** The age up to which a count serves for a refusal, for monitoring, and far from the limit. */
+const REFUSAL_AGE: Millis = 50, SHOWN_AGE: Millis = 1_000, IDLE_AGE: Millis = 5_000;
+/** The same while no channel changes. */
 const UNCHANGED_AGE: Millis = 300_000;
 
 /** A commit was refused for the memory that it would take. Callers treat it like a full disk. */
@@ -41,26 +42,33 @@ export class NoMemory extends NotCommitted {
   }
 }
 
+/** Adds a part's memory to `sums`, and returns what its holders have not used of their minimums. */
+type Counter = (sums: StateMemory) => number;
+
 export interface AdmissionDependencies {
   readonly budget: MemoryBudget;
   readonly machine: Pick<Machine, "state" | "changes" | "leading" | "limitPending" | "allowDeliveries" | "takeEffects">;
   readonly journal: Members;
   readonly outbound: { perform(effects: ReturnType<Machine["takeEffects"]>): void };
+  readonly output: OutputPace;
   readonly clock: Clock;
   readonly clustered: boolean;
+  readonly stored: ReadonlyMap<string, { readonly messages: MessageLog }>;
   /** Whether the store keeps messages in memory. */
   readonly holdsMessages?: boolean | undefined;
 }
 
-export class MemoryAdmission {
+export class MemoryAdmission implements Storage {
   readonly budget: MemoryBudget;
+  readonly output: OutputPace;
   readonly holdsMessages: boolean;
   /** The requests that were refused since the start. */
   refused = 0;
+  readonly copies: number;
   readonly #deps: AdmissionDependencies;
-  /** What a byte of an index, a message id or a schedule counts for. */
-  readonly #copies: number;
-  readonly #counters: ((sums: StateMemory) => void)[] = [];
+  readonly #counters: Counter[] = [];
+  /** By key: the holders that were measured since the last count, with what they were admitted since. */
+  readonly #sizes = new Map<unknown, number>();
   #members: ReadonlyMap<string, MemoryReport> = new Map();
   #membersAt: Millis = -Infinity;
   #countedAt: Millis = -Infinity;
@@ -80,40 +88,74 @@ export class MemoryAdmission {
   constructor(deps: AdmissionDependencies) {
     this.#deps = deps;
     this.budget = deps.budget;
+    this.output = deps.output;
     this.holdsMessages = deps.holdsMessages === true;
-    this.#copies = deps.clustered ? NODE_COPIES : 1;
+    this.copies = deps.clustered ? NODE_COPIES : 1;
     this.#credit = deps.budget.capacity === Infinity ? Infinity : 0;
-    deps.budget.refresh = (age = CLIENT_AGE) => this.count(age);
     this.#allowDeliveries();
   }
 
   /** Adds a part of the server whose memory the machine does not know. */
-  include(counter: (sums: StateMemory) => void): void {
+  include(counter: Counter): void {
     this.#counters.push(counter);
   }
 
   /** Admits at most `bytes` of an index, unless the limit is near. The caller must then ask {@link refusalOf}. */
   admitsAtOnce(bytes: number): boolean {
-    const counted = this.#copies * bytes;
+    const counted = this.copies * bytes;
     if (this.#debit + counted > this.#credit && !(this.#countAgain() && counted <= this.#credit)) return false;
     this.#debit += counted;
     return true;
   }
 
-  /** Admits `bytes` of an index, or returns why there is no room for them. */
-  refusalToIndex(kind: StateClass, bytes: number): string | undefined {
-    return this.refusalOf(kind, this.#copies * bytes);
+  heldBytes(channel: string): number {
+    const messages = this.holdsMessages ? this.#deps.stored.get(channel)?.messages : undefined;
+    return messages === undefined ? 0 : memoryOfHeld(messages);
   }
 
-  /** Admits `bytes`, or returns why there is no room for them. The text may reach any account. */
-  refusalOf(kind: StateClass, bytes: number): string | undefined {
-    if (bytes <= 0) return undefined;
-    if (this.#debit + bytes > this.#credit) {
-      this.#countAgain();
-      const [room, node] = this.#leastRoom(kind);
-      if (bytes > room) return this.#refuse(node);
+  /** Admits `bytes` of a channel's index or of its messages in memory, or returns why there is no room for them. */
+  refusalToStore(channel: Pick<Channel, "name" | "stream">, bytes: number): string | undefined {
+    if (bytes <= 0 || this.admitsAtOnce(bytes)) return undefined;
+    return this.refusalOf(messagesOf(channel, this), this.copies * bytes);
+  }
+
+  /** Admits `bytes` for the holder, or returns why there is no room for them. The text may reach the holder's account. */
+  refusalOf(holder: Holder, bytes: number): string | undefined {
+    return this.admits(holder, bytes) ? undefined : this.#refuse(holder);
+  }
+
+  /** As {@link refusalOf}, for a caller that does not refuse a request. */
+  admits(holder: Holder, bytes: number): boolean {
+    if (bytes <= 0) return true;
+    if (this.#debit + bytes > this.#credit) this.#countAgain();
+    if (this.#debit + bytes <= this.#credit) {
+      this.#debit += bytes;
+      return true;
     }
-    this.#debit += bytes;
+    const held = this.#sizeOf(holder);
+    if (bytes > this.#leastRoom(held, holder.minimum)[0]) return false;
+    if (holder.key !== undefined) this.#sizes.set(holder.key, held + bytes);
+    this.#debit += chargeOf(holder, held + bytes) - chargeOf(holder, held);
+    return true;
+  }
+
+  #sizeOf(holder: Holder): number {
+    if (holder.key === undefined) return holder.measure();
+    const held = this.#sizes.get(holder.key) ?? holder.measure();
+    this.#sizes.set(holder.key, held);
+    return held;
+  }
+
+  /** Defers new connections until the result is called, because stored state is about to be loaded. */
+  beginLoad(): () => void {
+    let isOver = false;
+    this.budget.loads++;
+    return () => {
+      if (isOver) return;
+      isOver = true;
+      this.invalidate();
+      if (--this.budget.loads === 0) this.count(0);
+    };
   }
 
   /** Counts admitted bytes until the result is called, because a count does not see a commit in flight. */
@@ -156,13 +198,14 @@ export class MemoryAdmission {
       [this.#members, this.#membersAt] = [memberBudgets(journal, machine.state), clock.now()];
     }
     const hasChanged = this.#debit > 0 || machine.changes.position() !== this.#countedChanges;
-    this.count(this.#hasLimitedPending ? CLIENT_AGE : hasChanged ? IDLE_AGE : UNCHANGED_AGE);
+    const isNear = this.#hasLimitedPending || (hasChanged && this.budget.isShort);
+    this.count(isNear ? 0 : hasChanged ? IDLE_AGE : UNCHANGED_AGE);
     if (this.#hasLimitedPending) this.#limitPending();
   }
 
   /** Whether a member has little room for state. */
   get isShort(): boolean {
-    return this.#leastRoom("addition")[0] < SHORT_SHARE * this.budget.capacity;
+    return this.#leastRoomOfAny < SHORT_SHARE * this.budget.capacity;
   }
 
   /** See {@link MemoryBudget.roomAtStart}. */
@@ -185,22 +228,23 @@ export class MemoryAdmission {
   }
 
   /** Counts the state, unless the last count is younger than `age`. Returns whether it has. */
-  count(age: Millis): boolean {
-    const { budget, machine, journal, clock } = this.#deps;
+  count(age: Millis = SHOWN_AGE): boolean {
+    const { budget, machine, journal, clock, stored } = this.#deps;
     const now = clock.now();
     if (now - this.#countedAt < age) return false;
     const sums = emptyStateMemory();
-    countMemory(machine.state, sums);
-    for (const counter of this.#counters) counter(sums);
-    for (const item of INDEX_ITEMS) sums[item] *= this.#copies;
-    budget.setState(sums);
+    let unused = countMemory(machine.state, sums, this.copies);
+    for (const counter of this.#counters) unused += counter(sums);
+    if (this.holdsMessages) { for (const { messages } of stored.values()) sums.messages += memoryOfHeld(messages); }
+    budget.setState(sums, unused);
+    this.#sizes.clear();
     this.#members = memberBudgets(journal, machine.state);
     this.#countedAt = now;
     this.#hasNewCount = true;
     this.#allowDeliveries();
     this.#countedChanges = machine.changes.position();
     this.#debit = 0;
-    this.#credit = Math.min(this.#leastRoom("addition")[0] / 2, DEBIT_SHARE * budget.capacity);
+    this.#credit = Math.min(this.#leastRoomOfAny / 2, DEBIT_SHARE * budget.capacity);
     return true;
   }
 
@@ -213,25 +257,31 @@ export class MemoryAdmission {
     return this.count(this.#debit > DEBIT_SHARE * this.budget.capacity / 8 ? 0 : REFUSAL_AGE);
   }
 
-  /** Returns the least room among the members, and its node unless that is this one. */
-  #leastRoom(kind: StateClass): [number, string | undefined] {
-    const state = this.budget.state + this.#debit + this.#reserved;
-    let least: [number, string | undefined] = [roomForState(this.budget, state, kind), undefined];
+  /** No holder is larger than all state, so each has at least this room. */
+  get #leastRoomOfAny(): number {
+    return this.#leastRoom(this.budget.state + this.#debit + this.#reserved, 0)[0];
+  }
+
+  #leastRoom(held: number, minimum: number): [number, string | undefined] {
+    const state = this.budget.chargedState + this.#debit + this.#reserved;
+    let least: [number, string | undefined] = [roomForState(this.budget, state, held, minimum), undefined];
     for (const [node, report] of this.#members) {
-      const room = roomForState(report, state, kind);
+      const room = roomForState(report, state, held, minimum);
       if (room < least[0]) least = [room, node];
     }
     return least;
   }
 
   /**
-   * Deliveries can wait, and publishes and connections cannot, so pending messages leave as much room as they take.
+   * Deliveries can wait, and publishes and connections cannot, so all pending messages are one holder that
+   * leaves as much room as it takes.
    * Subscriptions get a limit only while one of them could exceed that before the next count.
    */
   #limitPending(): void {
     const { machine, outbound, budget } = this.#deps;
     this.#hasNewCount = false;
-    const room = (this.#leastRoom("reader")[0] - budget.items.pending_messages) / 2;
+    const pending = budget.items.pending_messages;
+    const room = (this.#leastRoom(pending, 0)[0] - pending) / 2;
     const isNear = machine.leading && room < PENDING_SHARE * budget.capacity;
     if (!isNear && !this.#hasLimitedPending) return;
     this.#hasLimitedPending = isNear;
@@ -239,10 +289,11 @@ export class MemoryAdmission {
     outbound.perform(machine.takeEffects());
   }
 
-  #refuse(node: string | undefined): string {
+  #refuse(holder: Holder): string {
     this.refused++;
+    const [, node] = this.#leastRoom(this.#sizeOf(holder), holder.minimum);
     const whose = node === undefined ? "the server" : `node ${JSON.stringify(node)}`;
-    return `insufficient memory: ${whose} has no room for more state; purge or delete streams, delete consumers, ` +
-      "or give it more memory";
+    return `insufficient memory: ${whose} has no room for ${holder.describe()} to grow; purge or delete streams, ` +
+      "delete consumers, or give it more memory";
   }
 }

@@ -1,7 +1,7 @@
 /** Tells the operator that memory is short, and what takes it. The texts can name any account's streams. */
 import { formatBytes } from "../../protocol/measures.ts";
 import type { MemoryBudget } from "../../protocol/memory_budget.ts";
-import { MEMORY_OF, memoryOfMessages, type State, type Stream } from "../../streaming/mod.ts";
+import { memoryOfMessages, memoryOfReaders, type State, type Stream } from "../../streaming/mod.ts";
 
 /** An item or a stream is named if it takes this share of what is in use. */
 const NAMED_SHARE = 0.1;
@@ -26,14 +26,13 @@ export function memoryWarnings(budget: MemoryBudget, state: State, isClustered: 
   ];
 }
 
-export function shortageText({ state, clients, capacity, items }: MemoryBudget, { streams }: State): string {
-  const used = state + clients;
+export function shortageText({ used, capacity, items }: MemoryBudget, { streams }: State): string {
   const parts = Object.entries(items).filter(([, bytes]) => bytes >= NAMED_SHARE * used).sort((a, b) => b[1] - a[1])
     .map(([item, bytes]) => `${item.replace("_", " ")} ${formatBytes(bytes)}`);
   let largest: Stream | undefined, most = NAMED_SHARE * used;
-  for (const { stream, consumers } of streams.values()) {
-    const bytes = memoryOfMessages(stream) + (MEMORY_OF.subscription + MEMORY_OF.consumer) * consumers.size;
-    if (bytes > most) [largest, most] = [stream, bytes];
+  for (const channel of streams.values()) {
+    const bytes = memoryOfMessages(channel.stream) + memoryOfReaders(channel);
+    if (bytes > most) [largest, most] = [channel.stream, bytes];
   }
   return `the memory budget is almost used up, with ${formatBytes(used)} of ${formatBytes(capacity)}: ` +
     parts.join(", ") + (largest === undefined ? "" : `; ${nameOf(largest)} takes the most`);

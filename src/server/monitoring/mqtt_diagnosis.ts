@@ -34,7 +34,7 @@ function queueFinding(account: string, queue: FullQueue): Finding {
     level: "warning",
     about: `MQTT client ${JSON.stringify(clientId)} of account ${JSON.stringify(account)}`,
     cause: `Its queue holds ${contents}. At ${limit}, it misses new messages.${loss}`,
-    remedy: `${step}, or raise ${limit} and reload.`,
+    remedy: `${step}, or raise ${limit} and ${limit === "the memory limit" ? "restart" : "reload"}.`,
   };
 }
 

@@ -35,9 +35,10 @@ import { Statistics } from "./statistics.ts";
 import { restrict, subscribe, unsubscribe } from "./subscribing.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { resumeWill } from "./wills.ts";
+import type { StateMemory } from "../../protocol/memory_budget.ts";
 import { required } from "../../protocol/assert.ts";
 import { adoptRetained, isAdoptionDue } from "./adoption.ts";
-import { memoryOfAccount, usedShareOf, waitForReaders } from "./account_memory.ts";
+import { countAccount, usedShareOf, waitForReaders } from "./account_memory.ts";
 import { overtake } from "./subscription_records.ts";
 import { QueueExpiry } from "./queue_expiry.ts";
 import { TopicOrder } from "./topic_order.ts";
@@ -79,6 +80,7 @@ export class AccountBroker {
   readonly #deps: AccountDependencies;
   readonly #failed: Beginning["failed"];
   readonly #inherited: Beginning["inherited"];
+  readonly #endLoad: () => void;
   #tasks: (() => Awaitable<void>)[] = [];
   #isRunning = false;
   #isClosed = false;
@@ -99,8 +101,10 @@ export class AccountBroker {
     this.#deps = deps;
     this.natsPublishes = new NatsPublishes(
       (task) => this.#schedule(() => task(this.#ready.parts)),
-      deps.memory?.budget,
+      deps.memory.budget.buffers.mqttPublishes,
     );
+    // An account that has failed may never be recovered, so no connection waits for it.
+    this.#endLoad = beginning.hasPredecessor ? () => deps.memory.invalidate() : deps.memory.beginLoad();
     this.#inherited = beginning.inherited;
     this.#failed = (error) => this.#isClosed || beginning.failed(error);
     this.#schedule(() => this.#recover(beginning));
@@ -115,8 +119,10 @@ export class AccountBroker {
     return this.#isRecovered ? this.#ready.sessions.unwritten : this.#inherited;
   }
 
-  get memory(): number {
-    return this.#handlers === undefined ? 0 : memoryOfAccount(this.#handlers.parts);
+  /** See {@link countAccount}. */
+  countMemory(sums: StateMemory): number {
+    const handlers = this.#handlers;
+    return handlers === undefined ? 0 : countAccount(handlers.parts, handlers.sessions.all.values(), sums);
   }
 
   get status(): AccountStatus {
@@ -212,6 +218,8 @@ export class AccountBroker {
   close(): void {
     this.#isClosed = true;
     this.#tasks = [];
+    this.natsPublishes.close();
+    this.#endLoad();
     for (const abort of this.#aborts) abort(new NotCommitted("busy", "the MQTT broker restarts"));
     this.#tap?.close();
     this.#bridges?.close();
@@ -243,7 +251,7 @@ export class AccountBroker {
     await this.#configureBridges();
     await this.#resumeWills();
     this.#isRecovered = true;
-    deps.memory?.invalidate();
+    this.#endLoad();
     this.#schedule(() => void (this.#hasBacklog = false));
   }
 
@@ -260,7 +268,7 @@ export class AccountBroker {
     const shared = { ...deps, order, expiry: new QueueExpiry(log, deps.clock) };
     const parts: AccountParts = {
       ...{ ...shared, log, retained, schedule: this.#schedule, failed: this.#failed },
-      subscriptions: new Subscriptions(tap, rights, deps.memory?.budget.evictable),
+      subscriptions: new Subscriptions(tap, rights, deps.memory.budget.evictable),
       rights,
       router: new Router(shared, tap, log, retained, (session, subject) => overtake(parts, session, subject)),
       captures: new Captures(deps, tap, log, this.#schedule),

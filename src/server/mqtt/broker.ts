@@ -10,6 +10,7 @@ import { StoreFailed } from "../../ports/store.ts";
 import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { type NodeRequest, Reason } from "../../protocol/mqtt/mod.ts";
+import type { StateMemory } from "../../protocol/memory_budget.ts";
 import type { SessionView } from "../../protocol/monitoring/mqtt_views.ts";
 import type { Refusal } from "../../protocol/operations/outcomes.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -82,7 +83,7 @@ export class Broker implements MqttInspector {
 
   constructor(deps: BrokerDependencies) {
     this.#deps = deps;
-    this.#deliveries = new DeliveryMemory(deps.memory?.budget, deps.clock);
+    this.#deliveries = new DeliveryMemory(deps.memory.budget, deps.clock);
     this.#server = { release: deps.release, startedAt: deps.clock.now() };
     this.#problems = new LimitedLog(deps.log, deps.clock, "MQTT problems");
     deps.publisher.observer = this.#outcomes;
@@ -121,14 +122,9 @@ export class Broker implements MqttInspector {
     }));
   }
 
-  /** The estimated bytes of all sessions, subscriptions, wills and receipts. */
-  get memory(): number {
-    return this.#accounts.values().reduce((sum, { broker }) => sum + broker.memory, 0);
-  }
-
-  /** Whether an account's sessions are being read. An account that has failed may never be recovered, and does not count. */
-  get isLoading(): boolean {
-    return this.#accounts.values().some(({ broker, outage }) => !broker.isRecovered && outage === undefined);
+  /** Adds the memory of all accounts to `sums`, and returns what their sessions have not used of their minimums. */
+  countMemory(sums: StateMemory): number {
+    return this.#accounts.values().reduce((unused, { broker }) => unused + broker.countMemory(sums), 0);
   }
 
   /** Of all accounts. They may include changes that are not committed yet. */

@@ -1,8 +1,8 @@
 /** Limits the memory of the deliveries of all accounts. It is a buffer, so it shrinks as the budget fills, and refuses nothing. */
 import type { Clock } from "../../ports/clock.ts";
 import { TurnQueue } from "../../ports/time_slices.ts";
-import { assert } from "../../protocol/assert.ts";
 import type { MemoryBudget } from "../../protocol/memory_budget.ts";
+import type { BufferMemory } from "../../protocol/memory_buffers.ts";
 
 /** What the broker and the node keep for an unacknowledged delivery. */
 const DELIVERY_BYTES = 256;
@@ -13,27 +13,25 @@ const READS_PER_TURN = 64;
 export class DeliveryMemory {
   /** Queues read in turns, so that requests and garbage collection go on while many of them drain. */
   readonly reads: TurnQueue;
-  readonly #budget: MemoryBudget | undefined;
-  #inFlight = 0;
+  readonly #memory: BufferMemory;
 
-  constructor(budget: MemoryBudget | undefined, clock: Clock) {
+  constructor(budget: MemoryBudget, clock: Clock) {
     this.reads = new TurnQueue(clock, READS_PER_TURN);
-    this.#budget = budget;
+    this.#memory = budget.buffers.mqttDeliveries;
   }
 
   /** In bytes. */
   get limit(): number {
-    return this.#budget?.workBytes ?? Infinity;
+    return this.#memory.limit;
   }
 
   /** How many deliveries a connection may have in flight now: as many as are still free. */
   get window(): number {
-    return Math.max(WINDOW_MIN, this.limit / DELIVERY_BYTES - this.#inFlight);
+    return Math.max(WINDOW_MIN, (this.limit - this.#memory.bytes) / DELIVERY_BYTES);
   }
 
   /** Counts deliveries that have begun, or, if `count` is negative, ended. */
   hold(count: number): void {
-    this.#inFlight += count;
-    assert(this.#inFlight >= 0, "no more deliveries end than have begun");
+    this.#memory.add(count * DELIVERY_BYTES);
   }
 }

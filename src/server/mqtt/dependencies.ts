@@ -26,7 +26,7 @@ export interface AccountDependencies {
   readonly reader: MessageReader;
   readonly clock: ClusterClock;
   readonly host: MqttHost;
-  readonly memory?: MemoryAdmission | undefined;
+  readonly memory: MemoryAdmission;
   readonly deliveries: DeliveryMemory;
   readonly problems: Pick<LimitedLog, "error" | "refusal">;
   readonly notice: (text: string) => void;

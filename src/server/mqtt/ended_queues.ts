@@ -104,7 +104,7 @@ export class EndedQueues {
     if (filter === undefined || message.lifetime === 0 || (entry.qos === 2 && sequence <= queue.sent)) return;
     const successor = subscriptions.numberOf(filter) <= groupsBegun && subscriptions.successorIn(filter, message);
     if (!successor) return;
-    log.discard(router.route(message, [successor], SessionLog.tombstone(sequence)));
+    log.discard(router.routeAdmitted(message, [successor], SessionLog.tombstone(sequence)));
     log.discard(sequence);
     if (entry.qos === 2) log.discard(sequence + 1);
   }

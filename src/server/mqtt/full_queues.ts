@@ -6,12 +6,14 @@ import type { Session } from "./session.ts";
 export function fullQueuesOf(sessions: readonly Session[], limits: BrokerLimits): FullQueue[] {
   const { maxQueuedMessages, maxQueuedBytes } = limits;
   const found: FullQueue[] = [];
-  for (const { record: { clientId, bridge }, peer, queue: { count, bytes, missed, missedSize } } of sessions) {
+  for (
+    const { record: { clientId, bridge }, peer, queue: { count, bytes, missed, missedSize, lacksMemory } } of sessions
+  ) {
     if (bridge !== undefined) continue;
-    const isFull = count >= maxQueuedMessages || bytes + missedSize > maxQueuedBytes;
+    const isFull = lacksMemory || count >= maxQueuedMessages || bytes + missedSize > maxQueuedBytes;
     const isLong = count >= NEAR * maxQueuedMessages;
     if (!isFull && !isLong && bytes < NEAR * maxQueuedBytes) continue;
-    const limit = isLong ? "max_queued_messages" : "max_queued_bytes";
+    const limit = lacksMemory ? "the memory limit" : isLong ? "max_queued_messages" : "max_queued_bytes";
     found.push({ clientId, isConnected: peer !== undefined, messages: count, bytes, limit, isFull, missed });
   }
   return found;

@@ -10,11 +10,9 @@ import type { AccountParts } from "./account_parts.ts";
 import { aged } from "./records.ts";
 import { isBridge } from "./router.ts";
 import type { Recipient } from "./subscriptions.ts";
-import type { MemoryBudget } from "../../protocol/memory_budget.ts";
+import type { BufferMemory } from "../../protocol/memory_buffers.ts";
 import { skipsFullQueues } from "../../protocol/jetstream/mod.ts";
 
-/** Further messages are refused while those that await their turn have this size, or less on a small server. */
-const WAITING_BYTES = 32 * 1024 * 1024;
 /** What a message counts for besides its bytes. */
 const MESSAGE_BYTES = 256;
 
@@ -24,12 +22,13 @@ type Done = (result: NatsPublishResult) => void;
 
 export class NatsPublishes {
   readonly #run: (task: (parts: AccountParts) => void) => void;
-  readonly #budget: MemoryBudget | undefined;
+  readonly #memory: BufferMemory;
   #waitingBytes = 0;
+  #isClosed = false;
 
   /** `run` schedules a task of the account. */
-  constructor(run: (task: (parts: AccountParts) => void) => void, budget: MemoryBudget | undefined) {
-    this.#budget = budget;
+  constructor(run: (task: (parts: AccountParts) => void) => void, memory: BufferMemory) {
+    this.#memory = memory;
     this.#run = run;
   }
 
@@ -49,14 +48,26 @@ export class NatsPublishes {
   /** Returns `false` if too much is waiting. */
   #schedule(message: MqttMessage, task: (parts: AccountParts) => void): boolean {
     const size = MESSAGE_BYTES + message.subject.length + message.properties.length + message.payload.length;
-    const limit = Math.min(WAITING_BYTES, 2 * (this.#budget?.workBytes ?? Infinity));
-    if (this.#waitingBytes > limit) return false;
-    this.#waitingBytes += size;
+    // Each account may have one message waiting, so the others cannot stop it.
+    if (this.#waitingBytes > 0 && this.#memory.bytes > this.#memory.limit) return false;
+    this.#count(size);
     this.#run((parts) => {
-      this.#waitingBytes -= size;
+      this.#count(-size);
       task(parts);
     });
     return true;
+  }
+
+  /** The tasks that wait are dropped. */
+  close(): void {
+    this.#count(-this.#waitingBytes);
+    this.#isClosed = true;
+  }
+
+  #count(bytes: number): void {
+    if (this.#isClosed) return;
+    this.#waitingBytes += bytes;
+    this.#memory.add(bytes);
   }
 }
 
@@ -65,8 +76,9 @@ function publish(parts: AccountParts, request: NatsPublish, done: Done): void {
   const message = currentMessage(parts, request);
   // An expired message still replaces the retained one.
   const recipients = message.lifetime === 0 ? [] : subscriptions.recipientsOf(message, undefined);
+  const waits = waitsForQueues(parts, request);
   const text = router.refusalOf(message, recipients) ??
-    (waitsForQueues(parts, request) ? router.refusalToQueue(message, recipients) : undefined);
+    (waits ? router.refusalToQueue(message, recipients) : undefined);
   if (text !== undefined) {
     counters.refused++;
     const line = () => `MQTT: a message from NATS in account ${JSON.stringify(account)} is not stored: ${text}`;
@@ -77,7 +89,8 @@ function publish(parts: AccountParts, request: NatsPublish, done: Done): void {
   traffic.receivedBytes += message.payload.length;
   const missedBefore = traffic.missed;
   if (message.retain) retained.set(message);
-  router.route(message, recipients);
+  if (waits) router.routeAdmitted(message, recipients);
+  else router.route(message, recipients);
   const missed = traffic.missed - missedBefore;
   log.afterQuorum(() => done({ queued: recipients.filter(({ qos }) => qos > 0).length - missed, missed }));
 }

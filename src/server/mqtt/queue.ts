@@ -25,7 +25,7 @@ export interface QueueDependencies {
   readonly deliveries: DeliveryMemory;
   readonly clock: Clock;
   readonly journal: Pick<Journal, "operationsVersion">;
-  readonly memory?: Pick<MemoryAdmission, "budget"> | undefined;
+  readonly memory: Pick<MemoryAdmission, "budget" | "output">;
   /** Reports an error that is not the store's. */
   readonly failed: (error: unknown) => void;
 }
@@ -66,6 +66,8 @@ export class Queue {
   /** The messages that did not fit, and the size of the last one unless an entry was added or removed since. */
   missed = 0;
   missedSize = 0;
+  /** Whether the memory has refused the last entry, and none was removed since. */
+  lacksMemory = false;
   /** Whether an entry may be for a shared subscription. */
   mayHaveShared = false;
   /** No later entry has been sent to any connection. */
@@ -234,6 +236,7 @@ export class Queue {
   #discard(sequence: Sequence, size: number): void {
     this.#deps.log.discard(sequence);
     this.missedSize = 0;
+    this.lacksMemory = false;
     this.count--;
     this.bytes -= size;
     this.onShorter?.();
@@ -323,7 +326,7 @@ export class Queue {
   /** A message is read only as fast as the clients, or the link to their node, take the earlier ones. */
   #waitToRead({ receiver: { link } }: Flow, size: number): Promise<void> | undefined {
     const { memory, clock } = this.#deps;
-    return (link?.backlog ?? 0) > pacedBacklog(memory) ? sleep(clock, LINK_RETRY) : memory?.budget.waitForOutput(size);
+    return (link?.backlog ?? 0) > pacedBacklog(memory) ? sleep(clock, LINK_RETRY) : memory.output.wait(size);
   }
 
   #send(flow: Flow, { sequence, entry: { qos, retain, identifiers, shared }, message, size }: Queued): void {

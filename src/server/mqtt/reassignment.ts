@@ -106,7 +106,7 @@ export class Reassignment {
     const { log, router } = this.#parts;
     const successor = message.lifetime === 0 ? undefined : this.#successorOf(entry.shared, message);
     if (successor === undefined) return false;
-    log.discard(router.route(message, [successor], SessionLog.tombstone(sequence)));
+    log.discard(router.routeAdmitted(message, [successor], SessionLog.tombstone(sequence)));
     return true;
   }
 

@@ -16,11 +16,10 @@ const failures = new WeakMap<object, { readonly records: number; readonly bytes:
 
 /** Returns the check to call with the number of sessions that were read. Both throw StreamUnusable. */
 export function recoveryCheck({ memory, subscriptions, log: { index } }: AccountParts): (sessions: number) => void {
-  if (memory === undefined) return () => {};
   const { budget } = memory;
   const failure = failures.get(index);
   if (failure !== undefined && index.size >= failure.records) {
-    budget.refresh();
+    memory.count();
     if (!budget.admitsStored(failure.bytes, RETRY_FACTOR * failure.bytes)) {
       throw new StreamUnusable("unreadable", NO_ROOM);
     }
@@ -34,7 +33,7 @@ export function recoveryCheck({ memory, subscriptions, log: { index } }: Account
     if (bytes < checked + CHECKED_SHARE * budget.capacity) return;
     checked = bytes;
     budget.reclaim();
-    budget.refresh(0);
+    memory.count(0);
     if (budget.admitsStored(uncounted, 0)) return;
     failures.set(index, { records: index.size, bytes });
     throw new StreamUnusable("unreadable", NO_ROOM);

@@ -88,7 +88,7 @@ class Merge {
       if (fields === undefined || message === undefined || message.lifetime === 0) continue;
       const recipients = await this.#recipientsOf(body, fields.count);
       if (!this.#exists()) return;
-      advance(router.route(message, recipients, this.#progressAt(String(body))));
+      advance(router.routeAdmitted(message, recipients, this.#progressAt(String(body))));
       await this.#yield();
     }
     if (this.#exists()) advance(log.append(...this.#progressAt(`${last} ${COMPLETE}`)));

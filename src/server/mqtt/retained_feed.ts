@@ -6,6 +6,7 @@
 import { StoreFailed } from "../../ports/store.ts";
 import type { MqttMessage } from "../../protocol/mqtt/mod.ts";
 import type { Millis, Sequence } from "../../protocol/units.ts";
+import { admitsEntry } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
 import type { Owed } from "./records.ts";
 import type { Peer, Session, Subscription } from "./session.ts";
@@ -114,7 +115,7 @@ export class RetainedFeed {
 
   async #serve(subscription: Subscription, owed: Owed, progress: Progress): Promise<boolean> {
     const { clock } = this.#parts;
-    const crowded = this.#parts.memory?.budget.waitForOutput(0);
+    const crowded = this.#parts.memory.output.wait(0);
     if (crowded !== undefined) void crowded.then(() => this.#continueLater());
     else if (this.#castRoom <= 0) this.#askNode();
     else if (this.#queueRoom(subscription).some((room) => room <= 0) || this.#isBehind(progress.behind)) {
@@ -163,7 +164,7 @@ export class RetainedFeed {
     const [count, queueBytes] = this.#queueRoom(subscription);
     const messages: [Sequence, MqttMessage][] = [];
     progress.behind = undefined;
-    let room = memory?.budget.waitForOutput(0) === undefined ? Math.min(CHUNK_BYTES, queueBytes, this.#castRoom) : 0;
+    let room = memory.output.wait(0) === undefined ? Math.min(CHUNK_BYTES, queueBytes, this.#castRoom) : 0;
     // One record more than can be sent shows where the next chunk begins.
     const most = Math.max(0, Math.ceil(Math.min(count, room / MESSAGE_BYTES)));
     const records = retained.matching(subscription.pattern, progress.next, end, most + 1).reverse();
@@ -189,7 +190,8 @@ export class RetainedFeed {
     const { router, host: { limits } } = this.#parts;
     const recipient = recipientOf(subscription, message);
     return recipient.qos > 0 && this.#session.queue.bytes + sizeOf(message) <= limits.maxQueuedBytes &&
-      router.refusalOf({ ...message, retain: false }, [recipient]) === undefined;
+      router.refusalOf({ ...message, retain: false }, [recipient]) === undefined &&
+      admitsEntry(this.#parts.memory, this.#session.queue, message);
   }
 
   /** Returns what is owed afterwards. */
@@ -201,7 +203,7 @@ export class RetainedFeed {
       if (overtaken.has(sequence)) continue;
       const recipient = { ...recipientOf(subscription, message), retain: true };
       if (recipient.qos > 0 && sequence < owed.unqueued) continue;
-      if (this.#isQueued(subscription, message)) router.route(message, [recipient]);
+      if (this.#isQueued(subscription, message)) router.routeAdmitted(message, [recipient]);
       else {
         this.#castBytes += sizeOf(message);
         this.#parts.retained.unsentBytes += sizeOf(message);

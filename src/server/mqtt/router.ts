@@ -8,7 +8,7 @@ import { aged, type BodyRecord, encodeRecord, type Entry, Kind, RECORD_BYTES, re
 import { longSubjectMemoryOf, type Retained } from "./retained.ts";
 import type { Record, SessionLog } from "./session_log.ts";
 import type { Recipient } from "./subscriptions.ts";
-import { refusalOfRecords } from "./account_memory.ts";
+import { admitsEntriesAtOnce, admitsEntry, refusalOfTopic } from "./account_memory.ts";
 import type { Peer, Session } from "./session.ts";
 import type { QueueExpiry } from "./queue_expiry.ts";
 import type { TopicOrder } from "./topic_order.ts";
@@ -54,9 +54,9 @@ export class Router {
     if (size === 0) return undefined;
     const freed = message.retain && message.payload.length === 0 ? this.#retained.sizeOf(message.subject) : 0;
     if (freed > 0) return this.#log.refusalToExchange(size, freed);
-    const isNewSubject = () => isRetained(message) && !this.#retained.has(message.subject);
+    const isNewTopic = isRetained(message) && !this.#retained.has(message.subject);
     return this.refusalToRetain(message) ?? this.#log.refusalToGrow(size) ??
-      refusalOfRecords(this.#deps.memory, message, message.qos === 0 ? 0 : recipients.length, isNewSubject);
+      (isNewTopic ? refusalOfTopic(this.#deps.memory, this.#log, this.#retained, message) : undefined);
   }
 
   /** Returns why the limits on retained messages do not admit this one. */
@@ -72,10 +72,10 @@ export class Router {
       : `the account has ${maxRetained} retained messages: delete some, or raise max_retained_messages`;
   }
 
-  /** Returns why a recipient would miss the message. */
+  /** Returns why a recipient would miss the message. Otherwise its entries are admitted: see {@link routeAdmitted}. */
   refusalToQueue(message: MqttMessage, recipients: readonly Recipient[]): string | undefined {
     for (const { qos, session: { queue, record } } of recipients) {
-      const limit = qos > 0 && record.bridge === undefined ? this.#exceededLimit(queue, message) : undefined;
+      const limit = qos > 0 && record.bridge === undefined ? this.#exceededLimit(queue, message, false) : undefined;
       if (limit === undefined) continue;
       return `the queue of client ${JSON.stringify(record.clientId)} is full, so the consumer waits: ` +
         `connect the client, remove its session, or raise ${limit}`;
@@ -92,8 +92,23 @@ export class Router {
    * record. A recipient whose queue is full does not get the message.
    */
   route(message: MqttMessage, recipients: readonly Recipient[], closing?: Record): Sequence {
+    const hasMemory = admitsEntriesAtOnce(this.#deps.memory, message, recipients.length);
+    return this.#route(message, recipients, closing, hasMemory);
+  }
+
+  /** As {@link route}, for a message that the memory has admitted, that is restored, or that moves from another queue. */
+  routeAdmitted(message: MqttMessage, recipients: readonly Recipient[], closing?: Record): Sequence {
+    return this.#route(message, recipients, closing, true);
+  }
+
+  #route(
+    message: MqttMessage,
+    recipients: readonly Recipient[],
+    closing: Record | undefined,
+    hasMemory: boolean,
+  ): Sequence {
     const log = this.#log;
-    const queued = recipients.filter((each) => each.qos > 0 && this.#hasSpace(each, message));
+    const queued = recipients.filter((each) => each.qos > 0 && this.#hasSpace(each, message, hasMemory));
     // A bridge owes the remote the retained state, which a message without that flag does not replace.
     for (const each of queued) {
       if (each.isOwed === true && !isBridge(each)) this.#overtake(each.session, message.subject);
@@ -113,7 +128,7 @@ export class Router {
     const bridges = recipients.filter(isBridge);
     const refusal = this.#refusalToStore({ ...message, qos: 1, retain: false }, bridges);
     if (refusal !== undefined) return bridges.forEach(({ session }) => session.limit?.missed(refusal));
-    const queued = bridges.filter((each) => this.#hasSpace(each, message));
+    const queued = bridges.filter(({ session }) => session.limit?.admit(message, false) ?? true);
     const isAwaited = queued.some(({ session: { peer, queue } }) => peer !== undefined && queue.count === 0);
     if (queued.length > 0) this.#enqueue(message, queued, 0, isAwaited || !this.#log.mayDefer ? undefined : sender);
   }
@@ -190,19 +205,23 @@ export class Router {
     if (sender === undefined) log.after(committed);
   }
 
-  /** Returns the key of the limit that keeps the message out of the queue. `doctor` then reports the queue as full. */
-  #exceededLimit(queue: Queue, { payload }: MqttMessage): string | undefined {
+  /** Names the limit that keeps the message out of the queue. `doctor` then reports the queue as full. */
+  #exceededLimit(queue: Queue, message: MqttMessage, hasMemory: boolean): string | undefined {
+    const { payload } = message;
     const { maxQueuedMessages, maxQueuedBytes } = this.#deps.host.limits;
     const isLong = queue.count >= maxQueuedMessages;
-    if (!isLong && queue.bytes + payload.length <= maxQueuedBytes) return undefined;
+    if (!isLong && queue.bytes + payload.length <= maxQueuedBytes) {
+      queue.lacksMemory = !hasMemory && !admitsEntry(this.#deps.memory, queue, message);
+      return queue.lacksMemory ? "the memory limit" : undefined;
+    }
     queue.missedSize = payload.length;
     return isLong ? "max_queued_messages" : "max_queued_bytes";
   }
 
-  #hasSpace({ session: { queue, record, limit: own } }: Recipient, message: MqttMessage): boolean {
-    if (record.bridge !== undefined) return own?.admit(message) ?? true;
+  #hasSpace({ session: { queue, record, limit: own } }: Recipient, message: MqttMessage, hasMemory: boolean): boolean {
+    if (record.bridge !== undefined) return own?.admit(message, true) ?? true;
     const { counters, problems, account } = this.#deps;
-    const limit = this.#exceededLimit(queue, message);
+    const limit = this.#exceededLimit(queue, message, hasMemory);
     if (limit === undefined) return true;
     counters.overflowed++;
     this.#deps.traffic.missed++;

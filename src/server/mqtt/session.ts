@@ -107,8 +107,8 @@ export interface Will extends WillRecord {
 export interface QueueLimit {
   /** Returns why the message's publisher must be refused. */
   refusalOf(message: MqttMessage): string | undefined;
-  /** Makes space for the message, or counts it as lost and returns `false`. */
-  admit(message: MqttMessage): boolean;
+  /** Makes space for the message, or counts it as lost and returns `false`. `wasAsked`: {@link refusalOf} came first. */
+  admit(message: MqttMessage, wasAsked: boolean): boolean;
   /** Counts a message that cannot be stored, and whose publisher gets no ack. */
   missed(cause: string): void;
   /** Called when no entry is in flight any more. */

@@ -1,6 +1,6 @@
 /** Decides whether the account's limits admit a CONNECT, and counts what its sessions hold. */
 import { type ConnectRequest, type MqttMessage, Reason } from "../../protocol/mqtt/mod.ts";
-import { classOfSession, refusalOfMemory } from "./account_memory.ts";
+import { minimumsOfSession, refusalOfMemory } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { RECORD_BYTES, recordSizeOf } from "./records.ts";
 import type { Session } from "./session.ts";
@@ -46,7 +46,8 @@ export class SessionAdmission {
     const growth = memoryOf(clientId + login, message) - (freed?.memory ?? 0);
     // A small will at most doubles what a session takes, and must not keep a client from its queue.
     const isSmall = resumed !== undefined && memoryOf("", message) <= 2 * SESSION_MEMORY;
-    const lacksMemory = isSmall ? undefined : refusalOfMemory(this.#parts, growth, classOfSession(expiry));
+    const charged = growth + (replaced === undefined ? minimumsOfSession(this.#parts.memory) : 0);
+    const lacksMemory = isSmall ? undefined : refusalOfMemory(this.#parts, growth, charged);
     if (lacksMemory !== undefined) return { reason: lack, text: lacksMemory };
     const size = storageOf(clientId, login, message, resumed === undefined);
     const refusal = log.refusalToGrow(size);

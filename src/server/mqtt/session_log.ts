@@ -118,7 +118,7 @@ export class SessionLog {
 
   constructor(deps: AccountDependencies, channel: IndexedChannel, failed: (error: unknown) => void) {
     this.#deps = deps;
-    this.#spare = new SparePacker(deps.memory?.budget.evictable);
+    this.#spare = new SparePacker(deps.memory.budget.evictable);
     this.#channel = channel;
     this.#failed = failed;
     this.#next = channel.last + 1;

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../tests/support/virtual/ample_memory.ts";
 import { SessionLog } from "./session_log.ts";
 
 /** A log whose commits are scheduled, but never run. */
@@ -7,7 +8,11 @@ function idleLog(): { log: SessionLog; scheduled: unknown[] } {
   const clock = { now: () => 0, soon: (run: unknown) => void scheduled.push(run), wakeAt: () => () => {} };
   const channel = { last: 0, stream: { index: { size: 0 } } };
   return {
-    log: new SessionLog({ clock, deliveries: { limit: Infinity } } as never, channel as never, assert.ifError),
+    log: new SessionLog(
+      { clock, memory: ampleMemory(), deliveries: { limit: Infinity } } as never,
+      channel as never,
+      assert.ifError,
+    ),
     scheduled,
   };
 }

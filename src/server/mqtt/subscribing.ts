@@ -1,7 +1,7 @@
 /** SUBSCRIBE and UNSUBSCRIBE, and the messages that a session gets or gives up because of them. */
 import { StoreFailed } from "../../ports/store.ts";
 import { parseFilter, Reason, type SubscriptionRequest, type TopicFilter } from "../../protocol/mqtt/mod.ts";
-import { classOfSession, refusalOfMemory } from "./account_memory.ts";
+import { chargedSubscriptionOf, refusalOfMemory } from "./account_memory.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { RECORD_BYTES } from "./records.ts";
 import { RetainedFeed } from "./retained_feed.ts";
@@ -64,11 +64,11 @@ export async function* subscribe(
 /** A subscription that replaces another takes no further space. Clients repeat theirs when they connect. */
 function refusalToSubscribe(
   parts: AccountParts,
-  { subscriptions, record }: Session,
+  session: Session,
   wanted: SubscriptionRequest & TopicFilter,
   limit: number,
 ): string | undefined {
-  const { log } = parts;
+  const { log } = parts, { subscriptions, record } = session;
   if (subscriptions.has(wanted.filter)) return log.hasHeadroom ? undefined : log.refusalToGrow(0);
   if (subscriptions.size >= limit) {
     return `the session has ${limit} subscriptions: unsubscribe, or raise max_subscriptions`;
@@ -76,8 +76,8 @@ function refusalToSubscribe(
   // These records end with the connection, and a client must see the retained messages to clear them.
   const reserve = record.expiry === 0 && log.isWritable ? Math.floor(log.reserveBytes / 2) : 0;
   const size = 2 * RECORD_BYTES + wanted.filter.length;
-  const kind = subscriptions.size === 0 ? "firstSubscription" : classOfSession(record.expiry);
-  return refusalOfMemory(parts, memoryOf(wanted), kind) ?? log.refusalToGrow(size - reserve);
+  const bytes = memoryOf(wanted);
+  return refusalOfMemory(parts, bytes, bytes - chargedSubscriptionOf(session)) ?? log.refusalToGrow(size - reserve);
 }
 
 /** Returns what stores the subscription and sends its first retained messages. Rejects with StoreFailed. */

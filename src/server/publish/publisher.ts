@@ -7,7 +7,7 @@ import { type Journal, mayYetCommit, NotCommitted } from "../../ports/journal.ts
 import type { Log } from "../../ports/log.ts";
 import type { Inbound, MessageBus } from "../../ports/message_bus.ts";
 import { CtrlMsg } from "../../protocol/messages/client_messages.ts";
-import { bufferSizes, type PublishBudget } from "../../protocol/buffer_sizes.ts";
+import { type BufferMemory, BUFFERS } from "../../protocol/memory_buffers.ts";
 import type { Recorder } from "../replica/mod.ts";
 import { Text, tooLargeToDeliver } from "../../protocol/errors.ts";
 import { Histogram } from "../../protocol/monitoring/histogram.ts";
@@ -36,6 +36,9 @@ import type { MemoryAdmission } from "../memory/mod.ts";
 
 /** A batch is closed at this size regardless of its count, which keeps log entries small. Its buffer would double at 512 KiB. */
 const BATCH_BYTES = 480 * 1024;
+/** The shares of the buffer's limit from which publishers wait, and that are being committed at once. */
+const WAITING_SHARE = 1 / 4, IN_FLIGHT_SHARE = 1 / 16;
+const IN_FLIGHT_MIN = 1024 * 1024;
 /** The acks of a batch this small are flushed at once if no other batch is in flight. */
 const FEW_MESSAGES = 4;
 /** An upper bound on what the sequence, timestamp and redelivery fields add to a delivered message. */
@@ -84,7 +87,7 @@ export class Publisher {
   inBytes = 0;
   /** The server's own writes to streams. Its rules also limit the STAN publishes that go to a stream. */
   readonly writes: StreamWrites;
-  readonly #memory: MemoryAdmission | undefined;
+  readonly #memory: MemoryAdmission;
   /** Set by the MQTT broker, whose acks wait for streams. */
   observer: PublishObserver | undefined;
   /** The time from the arrival of a batch's first message to its ack, recorded for each of its messages. */
@@ -100,7 +103,9 @@ export class Publisher {
   /** Prevents recursion when a commit completes synchronously. */
   #isSending = false;
   #waitingBytes = 0;
-  readonly #allowance: PublishBudget;
+  readonly #buffer: BufferMemory;
+  /** The most bytes that are being committed at once. Further full batches are queued. */
+  readonly #inFlightMax: number;
   /** Resolves when backpressure ends. */
   #caughtUp: PromiseWithResolvers<void> | undefined;
 
@@ -110,8 +115,7 @@ export class Publisher {
       machine: Machine;
       recorder: Recorder;
       batchMessages: number;
-      memory?: MemoryAdmission | undefined;
-      budget?: PublishBudget | undefined;
+      memory: MemoryAdmission;
       earlyRequests: EarlyRequests | undefined;
       /** Whether followers buffer the requests, so that the next leader can replay them. */
       clustered: boolean;
@@ -130,8 +134,9 @@ export class Publisher {
     this.#log = deps.log;
     this.#replies = new PublishReplies(deps);
     this.#limit = Math.max(1, Math.min(deps.batchMessages, 65_535));
-    this.#allowance = deps.budget ?? bufferSizes().publishes;
-    this.#queue = new PublishQueue(this.#limit, this.#allowance.inFlight + BATCH_BYTES);
+    this.#buffer = deps.memory.budget.buffers.publishes;
+    this.#inFlightMax = Math.max(IN_FLIGHT_MIN, Math.floor(IN_FLIGHT_SHARE * this.#buffer.limit));
+    this.#queue = new PublishQueue(this.#limit, this.#inFlightMax + BATCH_BYTES);
   }
 
   /** The refusal counts by reason. */
@@ -139,14 +144,23 @@ export class Publisher {
     return this.#replies.refused;
   }
 
-  /** Publishes are refused while this many bytes wait to be committed, or fewer if the budget is in use. */
+  /** No server lets more bytes wait for their commit. */
   get maxWaitingBytes(): number {
-    return this.#allowance.most;
+    return BUFFERS.publishes.maximum;
   }
 
-  /** The part of their usual size that the buffers of publishes may have now. */
-  get share(): number {
-    return this.#memory?.budget.inFlightShare ?? 1;
+  /** The bytes of the batches that are queued or in flight. */
+  get #bytes(): number {
+    return this.#waitingBytes + this.#queue.size;
+  }
+
+  /** Publishers get backpressure long before this, unless they are connected to another server or the commits stall. */
+  get #isFull(): boolean {
+    return this.#bytes > this.#buffer.limit;
+  }
+
+  #record(): void {
+    this.#buffer.add(this.#bytes - this.#buffer.bytes);
   }
 
   /** Makes the refusals of all kinds of request final. */
@@ -178,7 +192,7 @@ export class Publisher {
       offsets.replyEnd - offsets.replyStart + DELIVERY_OVERHEAD;
     const { maxPayload } = this.#bus;
     if (size > maxPayload) return this.#refuse(message, tooLargeToDeliver(size, maxPayload), "too_large");
-    if (this.#waitingBytes + this.#queue.size > this.share * this.#allowance.most) {
+    if (this.#isFull) {
       return this.#refuse(message, "stan: too many publishes are waiting", "busy");
     }
     // A channel that the store cannot create would stop every node once it was committed.
@@ -188,7 +202,7 @@ export class Publisher {
     if (refusal !== undefined) return this.#refuse(message, refusal);
     const overLimit = known?.stream && this.writes.rules?.refusalToGrow(known.stream, size);
     if (overLimit !== undefined) return this.#refuse(message, `stan: ${overLimit.description}`, "limit");
-    const lack = this.#memory?.holdsMessages === true ? this.#refusalToHold(channel, size) : undefined;
+    const lack = this.#memory.holdsMessages ? this.#refusalToHold(channel, size) : undefined;
     if (lack !== undefined) return this.#refuse(message, `stan: ${lack}`, "limit");
     this.inMessages++;
     this.inBytes += message.payloadEnd - message.payloadStart;
@@ -198,12 +212,14 @@ export class Publisher {
     this.#added(batch);
   }
 
-  /** For the memory store. A channel at its limit evicts about as much as it gets. */
-  #refusalToHold(channel: string, size: number): string | undefined {
-    const { count = 0, bytes = 0 } = this.#recorder.channels.get(channel)?.messages ?? {};
-    const { maxMessages = 0, maxBytes = 0 } = this.#machine.state.channels.get(channel)?.limits ?? {};
-    const evicts = (maxMessages > 0 && count >= maxMessages) || (maxBytes > 0 && bytes + size > maxBytes);
-    return this.#memory?.refusalOf(evicts ? "reader" : "message", size);
+  /** For the memory store. A channel at a limit evicts messages, and grows only by the difference. */
+  #refusalToHold(name: string, size: number): string | undefined {
+    const { count = 0, bytes = 0 } = this.#recorder.channels.get(name)?.messages ?? {};
+    const channel = this.#machine.state.channels.get(name);
+    const { maxMessages = 0, maxBytes = 0 } = channel?.limits ?? {};
+    if (maxBytes > 0 && bytes + size > maxBytes) return undefined;
+    const evicted = maxMessages > 0 && count >= maxMessages ? bytes / count : 0;
+    return this.#memory.refusalToStore(channel ?? { name, stream: undefined }, size - evicted);
   }
 
   #added(batch: PublishBatch): void {
@@ -211,7 +227,8 @@ export class Publisher {
       if (this.#queue.close(batch)) this.#sendFull();
       else this.flush();
     }
-    const isFull = this.#waitingBytes + this.#queue.size > this.share * this.#allowance.waiting;
+    this.#record();
+    const isFull = this.#bytes > WAITING_SHARE * this.#buffer.limit;
     if (!this.#isLate && !isFull) return;
     this.#caughtUp ??= Promise.withResolvers();
     // One more read of each of many publishers would be a multiple of the allowance.
@@ -219,7 +236,7 @@ export class Publisher {
   }
 
   #sendFull(): void {
-    while (this.#waitingBytes < this.#allowance.inFlight) {
+    while (this.#waitingBytes < this.#inFlightMax) {
       const batch = this.#queue.takeFull();
       if (batch === undefined) return;
       this.#send(batch);
@@ -231,7 +248,7 @@ export class Publisher {
    * preconditions to check. Returns false if too many publishes are waiting.
    */
   handlePlain(channel: string, subject: Uint8Array, message: Inbound, conditional: boolean): boolean {
-    if (this.#waitingBytes + this.#queue.size > this.share * this.#allowance.most) return false;
+    if (this.#isFull) return false;
     this.inMessages++;
     this.inBytes += message.payloadEnd - message.headersStart;
     const batch = this.#queue.batchFor(channel, false);
@@ -252,7 +269,7 @@ export class Publisher {
       this.#journal.hasSpaceFor?.(bytes) !== false;
     if (hasSpace) return this.handlePlain(channel, subject, message, true);
     this.flush();
-    if (this.#waitingBytes > this.share * this.#allowance.most) return false;
+    if (this.#isFull) return false;
     this.#queue.batchFor(channel, false).deletion = { writeClass: freesNothing ? "addition" : "removal" };
     const isQueued = this.handlePlain(channel, subject, message, true);
     this.flush();
@@ -261,7 +278,7 @@ export class Publisher {
 
   /** As {@link handlePlain}, for the messages of an atomic batch: they are consecutive in one operation. */
   handleAtomic(channel: string, publishes: readonly PlainPublish[]): boolean {
-    if (this.#waitingBytes + this.#queue.size > this.share * this.#allowance.most) return false;
+    if (this.#isFull) return false;
     this.inMessages += publishes.length;
     for (const { message } of publishes) this.inBytes += message.payloadEnd - message.headersStart;
     const batch = this.#queue.batchFor(channel, false);
@@ -273,7 +290,7 @@ export class Publisher {
 
   /** The size of the batches that are queued or in flight, and of the server's own writes. */
   get unstoredBytes(): number {
-    return this.#waitingBytes + this.#queue.size + this.writes.reservedBytes;
+    return this.#bytes + this.writes.reservedBytes;
   }
 
   /** The JetStream publishes that are queued or in flight. */
@@ -331,7 +348,7 @@ export class Publisher {
     this.#isLate = oldest !== undefined && this.#clock.now() - oldest.began > MAX_REPLY_DELAY;
     if (this.#isSending) return;
     this.#isSending = true;
-    const { inFlight } = this.#allowance;
+    const inFlight = this.#inFlightMax;
     while (
       this.#inFlight.size < this.#journal.commitsAtOnce && (this.#inFlight.size === 0 || this.#waitingBytes < inFlight)
     ) {
@@ -440,9 +457,8 @@ export class Publisher {
     this.#waitingBytes -= batch.size;
     this.#queue.release(batch);
     this.batchEnded();
-    if (
-      this.#caughtUp === undefined || this.#waitingBytes + this.#queue.size > this.share * this.#allowance.waiting / 2
-    ) return;
+    this.#record();
+    if (this.#caughtUp === undefined || this.#bytes > WAITING_SHARE * this.#buffer.limit / 2) return;
     this.#caughtUp.resolve();
     this.#caughtUp = undefined;
   }

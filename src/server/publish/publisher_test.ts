@@ -1,11 +1,13 @@
 /** Publish requests from their arrival to their acknowledgement, in virtual time. */
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../tests/support/virtual/ample_memory.ts";
 import { MemoryNet } from "../../../tests/support/virtual/memory_bus.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
 import { NotCommitted } from "../../ports/journal.ts";
 import { LimitedLog } from "../../ports/limited_log.ts";
 import { silentLog } from "../../ports/log.ts";
-import type { PublishBudget } from "../../protocol/buffer_sizes.ts";
+import { MemoryBudget } from "../../protocol/memory_budget.ts";
+import { fixedBuffer } from "../../protocol/memory_buffers.ts";
 import { PubAck, PubMsg } from "../../protocol/messages/client_messages.ts";
 import { DEFAULT_LIMITS } from "../../protocol/limits.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
@@ -38,7 +40,9 @@ class Fixture {
   /** Promises that publishers wait for. */
   readonly heldBack: Promise<void>[] = [];
 
-  constructor(clustered = false, budget?: PublishBudget) {
+  constructor(clustered = false, limit = 2 ** 28) {
+    const budget = new MemoryBudget();
+    Object.assign(budget.buffers, { publishes: fixedBuffer(limit) });
     const bus = Object.assign(this.net.connect("server"), {
       holdBack: (ready: Promise<void>) => void this.heldBack.push(ready),
     });
@@ -56,7 +60,7 @@ class Fixture {
       batchMessages: 10,
       earlyRequests: undefined,
       clustered,
-      budget,
+      memory: ampleMemory(budget),
     };
     const publisher = this.publisher = new Publisher(parts as never);
     bus.subscribe("_STAN.pub.cid.>", (message) => publisher.handle(message));
@@ -207,29 +211,29 @@ Deno.test("the publishes known from a leader change expire even without traffic"
 });
 
 Deno.test("the bytes in flight are limited, and publishers get backpressure while many wait", async () => {
-  const fixture = new Fixture(false, { inFlight: 1_000, waiting: 5_000, most: 8_000 });
+  const fixture = new Fixture(false, 16 * 2 ** 20);
   await fixture.publish("foo");
   fixture.commits = 0;
   const committed = Promise.withResolvers<void>();
   fixture.agreement = committed.promise;
   const responses: Promise<unknown>[] = [];
   for (let i = 0; i < 60; i++) {
-    const message = PubMsg.encode({ clientId: "me", guid: `${i}`, subject: "foo", data: new Uint8Array(100) });
+    const message = PubMsg.encode({ clientId: "me", guid: `${i}`, subject: "foo", data: new Uint8Array(120_000) });
     responses.push(fixture.client.request("_STAN.pub.cid.foo", message, 60_000));
   }
   await fixture.clock.advance(0);
-  // Ten messages fill a batch.
-  assert.equal(fixture.commits, 1);
+  // Five messages fill a batch, and two batches the megabyte that may be in flight.
+  assert.equal(fixture.commits, 2);
   assert.ok(fixture.heldBack.length > 0);
   committed.resolve();
   await fixture.clock.advance(1_000);
   await Promise.all([...fixture.heldBack, ...responses]);
   assert.equal(fixture.publisher.refused.counts.busy, 0);
-  assert.deepEqual([fixture.commits, fixture.machine.state.channels.get("foo")?.last], [6, 61]);
+  assert.deepEqual([fixture.commits, fixture.machine.state.channels.get("foo")?.last], [12, 61]);
 });
 
 Deno.test("publishers get backpressure while replies are slow", async () => {
-  const fixture = new Fixture(false, { inFlight: 10_000, waiting: 50_000, most: 80_000 });
+  const fixture = new Fixture(false, 200_000);
   await fixture.publish("foo");
   const committed = Promise.withResolvers<void>();
   fixture.agreement = committed.promise;
@@ -249,7 +253,7 @@ Deno.test("publishers get backpressure while replies are slow", async () => {
 });
 
 Deno.test("publishes above the memory limit are refused until there is space again", async () => {
-  const fixture = new Fixture(false, { inFlight: 1_000, waiting: 1_000, most: 100 });
+  const fixture = new Fixture(false, 100);
   const committed = Promise.withResolvers<void>();
   fixture.agreement = committed.promise;
   const first = fixture.publish("foo", { data: new Uint8Array(100) });

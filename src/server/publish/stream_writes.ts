@@ -37,9 +37,9 @@ export class StreamWrites {
   reservedBytes = 0;
   readonly #reserved = new Map<string, number>();
 
-  readonly #memory: MemoryAdmission | undefined;
+  readonly #memory: MemoryAdmission;
 
-  constructor(memory?: MemoryAdmission) {
+  constructor(memory: MemoryAdmission) {
     this.#memory = memory;
   }
 
@@ -54,7 +54,8 @@ export class StreamWrites {
     const release = () => own.splice(0).forEach(([channel, size]) => this.#reserve(channel, -size));
     const write: StreamWrite = {
       admit: ({ name, stream }, size) => {
-        const refusal = stream && (this.rules?.refusalToGrow(stream, size) ?? this.#refusalOfMemory(stream, size));
+        const refusal = stream &&
+          (this.rules?.refusalToGrow(stream, size) ?? this.#refusalOfMemory(name, stream, size));
         if (refusal !== undefined) return refusal;
         own.push([name, size]);
         this.#reserve(name, size);
@@ -88,10 +89,10 @@ export class StreamWrites {
   }
 
   /** The subjects are unknown here, so the size stands for what the index gains. The next count corrects that. */
-  #refusalOfMemory({ index }: Stream, size: number): ApiError | undefined {
-    const memory = this.#memory;
-    const bytes = memory?.holdsMessages === true ? size : index === undefined ? 0 : Math.min(size, INDEXED_MAX);
-    const description = memory?.refusalToIndex("message", bytes);
+  #refusalOfMemory(name: string, stream: Stream, size: number): ApiError | undefined {
+    const memory = this.#memory, { index } = stream;
+    const bytes = memory.holdsMessages ? size : index === undefined ? 0 : Math.min(size, INDEXED_MAX);
+    const description = memory.refusalToStore({ name, stream }, bytes);
     return description === undefined ? undefined : { ...ApiErrors.insufficientResources, description };
   }
 

@@ -43,7 +43,7 @@ interface StreamDependencies {
   readonly outbound: Outbound;
   readonly clock: ClusterClock;
   readonly log: Log;
-  readonly memory?: MemoryAdmission | undefined;
+  readonly memory: MemoryAdmission;
 }
 
 /** `failed` is called for each stream that cannot be read. The other streams are not affected. */
@@ -116,15 +116,15 @@ async function rebuildStream(deps: StreamDependencies, name: string, isPurged = 
   const firstYoung = replay === undefined || maxAge === 0n ? 0 : await firstYounger(messages, ages, maxAge);
   let next = messages.count === 0 ? last + 1 : from;
   const pauses = new Pauses(clock);
-  const bytesAtOnce = Math.min(BYTES_AT_ONCE, memory?.budget.scanBytes ?? Infinity);
+  const bytesAtOnce = Math.min(BYTES_AT_ONCE, memory.budget.scanBytes);
   for (let checked = 0; next <= last;) {
     next = await deps.reader.read(name, next, last, bytesAtOnce, take);
-    if (next <= last) memory?.budget.reclaim();
+    if (next <= last) memory.budget.reclaim();
     if (next <= last) await pauses.pause();
     // The server is stopping, or the stream was deleted.
     if (!outbound.leading || recorder.channels.get(name)?.messages !== messages) return;
     const growth = memoryOfMessages(stream) - checked;
-    if (memory === undefined || growth < CHECKED_GROWTH) continue;
+    if (growth < CHECKED_GROWTH) continue;
     checked += growth;
     if (memory.admitsLoaded(growth)) continue;
     replay?.abandon(messages.bytes);

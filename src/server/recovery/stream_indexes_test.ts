@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../tests/support/virtual/ample_memory.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import { Ages } from "../../protocol/elapsed_time.ts";
 import { readStreamConfig } from "../../protocol/jetstream/mod.ts";
@@ -26,6 +27,7 @@ Deno.test("an unreadable stream does not keep the others from being rebuilt", as
     return 4;
   };
   const parts = {
+    memory: ampleMemory(),
     machine,
     recorder: {
       channels: new Map(stored.map(({ name }) => [name, { messages }])),

@@ -23,23 +23,23 @@ const SUMMARY_COPIES = 2;
 
 type Room = Pick<MemoryAdmission, "roomAtStart">;
 
-export function keepSummary(channel: StreamChannel, messages: MessageLog | undefined, memory?: Room): void {
+export function keepSummary(channel: StreamChannel, messages: MessageLog | undefined, memory: Room): void {
   if (messages?.summary === undefined || messages.bytes < LEAST_BYTES) return;
   const { index, staged } = channel.stream;
   if (index?.isComplete !== true || staged > 0) return;
   // A summary is written from a copy of the index. The previous one stays valid.
-  if (memoryOfMessages(channel.stream) < (memory?.roomAtStart ?? Infinity)) messages.summary.write(summaryOf(channel));
+  if (memoryOfMessages(channel.stream) < memory.roomAtStart) messages.summary.write(summaryOf(channel));
 }
 
 /** Returns `undefined` when there is no summary, or it describes other messages, or reading it may exhaust the memory. */
 export async function findSummary(
   { stream }: StreamChannel,
   messages: MessageLog,
-  memory?: Room,
+  memory: Room,
 ): Promise<StreamSummary | undefined> {
   if (messages.summary === undefined) return undefined;
   const summary = readSummary(
-    messages.summary.read((bytes) => SUMMARY_COPIES * bytes <= (memory?.roomAtStart ?? Infinity)),
+    messages.summary.read((bytes) => SUMMARY_COPIES * bytes <= memory.roomAtStart),
   );
   if (summary === undefined) return undefined;
   // Without checkpoints, nothing says what consumers have removed since.

@@ -71,7 +71,8 @@ export class Replica implements ReplicaPort {
   readonly #compactor: StreamCompactor;
   readonly #configuredLimits: ResolvedLimits;
   readonly damages: readonly Corruption[];
-  readonly memory: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
+  readonly #countMemory: () => void;
   readonly omissions: OmittedChannels;
   readonly #health: Health | undefined;
   /** Channels whose stored messages are unverified: they may not be this cluster's. */
@@ -96,7 +97,8 @@ export class Replica implements ReplicaPort {
       damages?: readonly Corruption[] | undefined;
       /** This server's current health problems. */
       health?: Health;
-      memory?: MemoryBudget;
+      /** `count` brings the budget up to date. */
+      memory: { readonly budget: MemoryBudget; count(age: 0): unknown };
       /** The configured limits, applied to an inherited state. The default is no limits. */
       limits?: ResolvedLimits;
     },
@@ -112,8 +114,9 @@ export class Replica implements ReplicaPort {
     this.#belongTo = deps.belongTo;
     this.damages = damages;
     this.#health = deps.health;
-    this.memory = deps.memory;
-    this.omissions = new OmittedChannels(recorder, deps.memory);
+    this.memory = deps.memory.budget;
+    this.#countMemory = () => deps.memory.count(0);
+    this.omissions = new OmittedChannels(recorder, this.memory);
     this.#configuredLimits = deps.limits ?? { maxChannels: 0, channels: [] };
     this.#compactor = new StreamCompactor({
       ...{ machine, recorder, outbound, clock },
@@ -240,7 +243,8 @@ export class Replica implements ReplicaPort {
    * would exhaust the memory: a node that is killed here would be killed at the same point of every later start.
    */
   snapshot(): Awaitable<Uint8Array> {
-    if (this.memory?.admitsSnapshot() === false) throw new StoreFailed("refused", NO_MEMORY_FOR_SNAPSHOT);
+    this.#countMemory();
+    if (!this.memory.admitsSnapshot()) throw new StoreFailed("refused", NO_MEMORY_FOR_SNAPSHOT);
     this.#outbound.reportNow();
     const firstOf = (name: string) =>
       Math.min(this.#recorder.channels.get(name)?.messages.first ?? 0, (this.#lastOf(name) ?? 0) + 1);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../tests/support/virtual/ample_memory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { MsgProto } from "../../protocol/messages/client_messages.ts";
 import type { Operation } from "../../protocol/operations/operations.ts";
@@ -42,7 +43,13 @@ function setUp(channels: number, look: number) {
     wakeAt: (_at: number, run: () => void) => clock.soon(run),
   } as unknown as Clock;
   const replica = new Replica(
-    { machine, clock, outbound: { reportNow() {} }, recorder: { channels: new Map() } } as never,
+    {
+      memory: ampleMemory(),
+      machine,
+      clock,
+      outbound: { reportNow() {} },
+      recorder: { channels: new Map() },
+    } as never,
   );
   return { machine, replica, turns, eachTurn: (run: () => void) => betweenTurns = run };
 }
@@ -84,6 +91,7 @@ function emptyRecorder(): Recorder {
 async function storing(recorder = emptyRecorder()) {
   const machine = new Machine({ heartbeatInterval: 1, heartbeatTimeout: 1, heartbeatFailCount: 1 });
   const replica = new Replica({
+    memory: ampleMemory(),
     machine,
     clock: { now: () => 0 },
     outbound: { perform() {}, takeRefused: () => [] },

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../tests/support/virtual/ample_memory.ts";
 import { MachineDriver } from "../../../tests/support/machine/machine_driver.ts";
 import { RecordingLog } from "../../../tests/support/recording_log.ts";
 import { VirtualClock } from "../../../tests/support/virtual/virtual_clock.ts";
@@ -26,7 +27,7 @@ function exhausted(journal: object) {
       read: (_name: string, _from: number, _to: number, _most: number, visit: (...of: unknown[]) => void) =>
         visit(1, stored, 0, stored.length),
     },
-    publisher: { writes: new StreamWrites(), flush() {} },
+    publisher: { writes: new StreamWrites(ampleMemory()), flush() {} },
     outbound: { leaderEpoch: 1, perform() {} },
     journal: { flushReports() {}, ...journal },
   };

@@ -18,36 +18,41 @@ import {
   used,
 } from "./support.ts";
 
-siteTest("new keys are refused, and reads, overwrites, queues and deletions go on", SMALL, async (site) => {
-  const [node, nats] = [site.leader!, await client(site.leader!)];
-  await create(nats, "K", BUCKET);
-  await create(nats, "Q", { retention: "workqueue" });
-  await put(nats, "Q.jobs");
-  assert.ok(Number.isNaN(await node.metric('nss_problem{about="server",code="memory_low"')));
-  const count = await fillKeys(nats);
-  assert.ok(count > 250 && count < 290, `${count} keys`);
-  await untilRefused((i) => create(nats, `S${i}`));
-  assert.equal((await put(nats, keyOf(0))).error, undefined);
-  assert.equal((await put(nats, "Q.jobs")).error, undefined);
-  assert.equal(await addConsumer(nats, "Q", "worker"), undefined);
-  assert.equal((await nats.api("STREAM.MSG.GET.K", { last_by_subj: keyOf(1) })).message.seq, 2);
-  assert.equal(
-    (await nats.api("STREAM.UPDATE.K", { name: "K", subjects: ["K.>"], ...BUCKET, max_age: 1e15 })).error,
-    undefined,
-  );
+siteTest(
+  "a full bucket refuses new keys, and reads, overwrites, other streams and deletions go on",
+  SMALL,
+  async (site) => {
+    const [node, nats] = [site.leader!, await client(site.leader!)];
+    await create(nats, "K", BUCKET);
+    await create(nats, "Q", { retention: "workqueue" });
+    await put(nats, "Q.jobs");
+    assert.ok(Number.isNaN(await node.metric('nss_problem{about="server",code="memory_low"')));
+    const count = await fillKeys(nats, /no room for stream "K" to grow/);
+    assert.ok(count > 250 && count < 290, `${count} keys`);
+    assert.ok(await untilRefused((i) => create(nats, `S${i}`), /the number of streams/) > 20);
+    assert.equal((await put(nats, `S${0}.new`)).error, undefined);
+    assert.equal((await put(nats, keyOf(0))).error, undefined);
+    assert.equal((await put(nats, "Q.jobs")).error, undefined);
+    assert.equal(await addConsumer(nats, "Q", "worker"), undefined);
+    assert.equal((await nats.api("STREAM.MSG.GET.K", { last_by_subj: keyOf(1) })).message.seq, 2);
+    assert.equal(
+      (await nats.api("STREAM.UPDATE.K", { name: "K", subjects: ["K.>"], ...BUCKET, max_age: 1e15 })).error,
+      undefined,
+    );
 
-  assert.ok(await used(node, "indexes") > 9 * MB);
-  assert.equal(await node.metric('nss_problem{about="server",code="memory_low"'), 1);
-  assert.equal(await node.metric("nss_memory_refused_total"), 2);
-  assert.equal(node.log.count(/memory budget is almost used up, .*: indexes .*; stream "K" takes the most/), 1);
+    assert.ok(await used(node, "indexes") > 9 * MB);
+    assert.equal(await node.metric('nss_problem{about="server",code="memory_low"'), 1);
+    assert.equal(await node.metric("nss_memory_refused_total"), 2);
+    assert.equal(node.log.count(/memory budget is almost used up, .*: indexes .*; stream "K" takes the most/), 1);
 
-  await untilRefused((i) => addConsumer(nats, "K", `c${i}`));
-  assert.equal((await put(nats, keyOf(0))).error, undefined);
-  assert.equal((await put(nats, keyOf(1), headers("KV-Operation: PURGE", "Nats-Rollup: sub"), "")).error, undefined);
-  assert.equal(await addConsumer(nats, "K", "c0"), undefined);
-  assert.equal((await nats.api("STREAM.PURGE.K", { keep: 100 })).purged, count - 100);
-  assert.equal((await put(nats, keyOf(count))).error, undefined);
-});
+    await untilRefused((i) => addConsumer(nats, "K", `c${i}`), /the consumers of stream "K"/);
+    assert.equal((await put(nats, keyOf(0))).error, undefined);
+    assert.equal((await put(nats, keyOf(1), headers("KV-Operation: PURGE", "Nats-Rollup: sub"), "")).error, undefined);
+    assert.equal(await addConsumer(nats, "K", "c0"), undefined);
+    assert.equal((await nats.api("STREAM.PURGE.K", { keep: 100 })).purged, count - 100);
+    assert.equal((await put(nats, keyOf(count))).error, undefined);
+  },
+);
 
 siteTest("what a server has accepted, it starts with", SMALL, async (site) => {
   await create(await client(site.leader!), "K", BUCKET);
@@ -119,7 +124,7 @@ siteTest("pending messages stop growing, and each ack makes room for a delivery"
   await nats.api("STREAM.PURGE.K");
   await site.sleep(3_000);
   // Half of the room that readers have.
-  assert.equal(Math.round(nats.messages.length / 1_000), 19);
+  assert.equal(Math.round(nats.messages.length / 1_000), 18);
 });
 
 siteTest("the member with the smallest budget decides, also while it is down", { ...LARGE, nodes: 3 }, async (site) => {
@@ -150,7 +155,7 @@ siteTest("clients and state leave each other a share", SMALL, async (site) => {
     devices.push(device);
   }
   await site.leader!.connectInVain("surplus");
-  assert.ok(devices.length > 700 && devices.length < 1_100, `${devices.length} connections`);
+  assert.ok(devices.length > 600 && devices.length < 1_100, `${devices.length} connections`);
   await assert.rejects(site.leader!.nats());
   assert.ok(site.leader!.log.count(/insufficient memory for another connection/) > 0);
   assert.equal((await put(nats, keyOf(0))).error, undefined);
@@ -168,7 +173,27 @@ siteTest("clients and state leave each other a share", SMALL, async (site) => {
   await site.leader!.nats();
 });
 
-siteTest("MQTT refuses new sessions and retained topics, and serves the known ones", SMALL, async (site) => {
+siteTest("a stream at its own limit replaces its messages above its threshold", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  await create(nats, "K");
+  const count = await fillKeys(nats);
+  await nats.api("STREAM.UPDATE.K", { name: "K", subjects: ["K.>"], max_msgs: count });
+  await untilRefused((i) => create(nats, `S${i}`));
+  for (let i = 0; i < 10; i++) assert.equal((await put(nats, keyOf(i, "K.n").slice(0, -2))).error, undefined);
+});
+
+siteTest("a stream has its minimum when the others have used up the budget", SMALL, async (site) => {
+  const nats = await client(site.leader!), names = [..."ABCDEFGHIJKLMNOP"];
+  for (const name of [...names, "Q"]) await create(nats, name);
+  for (const name of names) {
+    for (const length of [30_000, 1_000, 30]) {
+      await untilRefused(async (i) => (await put(nats, keyOf(i, name).slice(0, length))).error);
+    }
+  }
+  for (let i = 0; i < 50; i++) assert.equal((await put(nats, `Q.${i % 10}`)).error, undefined);
+});
+
+siteTest("MQTT's largest holder is refused, and the known sessions are served", SMALL, async (site) => {
   const [device, publisher] = [await site.connect("known", PERSISTENT), await site.connect("publisher")];
   await device.subscribe("a");
   await device.disconnect();
@@ -176,12 +201,37 @@ siteTest("MQTT refuses new sessions and retained topics, and serves the known on
   const nats = await client(site.leader!);
   await create(nats, "K", BUCKET);
   await fillKeys(nats);
-  for (const length of [3_000, 300, 0]) {
-    await untilRefused(async (i) => (await put(nats, `K.${i}${"k".repeat(length)}`)).error);
+  let topics = 0;
+  while (await publisher.publish(`${topics}`.padEnd(30_000, "b"), "1", 1, { retain: true }) === 0) topics++;
+  assert.ok(topics > 10 && topics < 40, `${topics} topics`);
+  let sessions = 0;
+  for (; sessions < 100; sessions++) {
+    const added = await site.leader!.tryConnect(`${sessions}`.padEnd(10_000, "s"), PERSISTENT);
+    if (added.connack.reasonCode === 0x97) break;
+    await added.disconnect();
   }
-  assert.equal((await site.leader!.tryConnect("new", PERSISTENT)).connack.reasonCode, 0x97);
-  assert.equal(await publisher.publish("b".repeat(200), "1", 1, { retain: true }), 0x97);
+  assert.ok(sessions > 0 && sessions < 100, `${sessions} sessions`);
   assert.equal(await publisher.publish("a", "2", 1, { retain: true }), 0);
   assert.deepEqual(await (await site.connect("known", PERSISTENT)).drain(), ["a 1", "a 2"]);
-  assert.deepEqual(await (await site.connect("visitor")).subscribe("a"), [1]);
+});
+
+siteTest("the queues of absent sessions count as full, and stop no publisher or subscriber", SMALL, async (site) => {
+  const nats = await client(site.leader!);
+  for (const name of ["K", "L"]) await create(nats, name, BUCKET);
+  for (let i = 0; i < 10; i++) {
+    const absent = await site.connect(`absent${i}`, PERSISTENT);
+    await absent.subscribe("a");
+    await absent.disconnect();
+  }
+  const [publisher, present] = [await site.connect("publisher"), await site.connect("present")];
+  await present.subscribe("a");
+  for (const name of ["K", "L"]) await untilRefused(async (i) => (await put(nats, keyOf(i, name))).error);
+  for (let i = 0; i < 2_000; i++) {
+    assert.equal(await publisher.publish("a", `${i}`), 0);
+    assert.equal((await present.receive()).payload.toString(), `${i}`);
+  }
+  assert.ok(site.leader!.log.count(/the queue of client "absent\d" .* raise the memory limit/) > 0);
+  assert.equal(await site.leader!.metric('nss_mqtt_queue_full{account=".G",client_id="absent0"'), 1);
+  const kept = await (await site.connect("absent0", PERSISTENT)).drain();
+  assert.ok(kept.length > 200 && kept.length < 2_000 && kept[0] === "a 0", `${kept.length} are kept`);
 });

@@ -37,5 +37,5 @@ siteTest("durables resume above the budget, and further subscriptions and client
   assert.match(await subscribe({ durableName: "new" }), REFUSED);
   let clients = 1;
   while (clients < 1_000 && !REFUSED.test(await connect(`c${clients}`))) clients++;
-  assert.ok(clients > 100 && clients < 200, `${clients}`);
+  assert.equal(clients, 64);
 });

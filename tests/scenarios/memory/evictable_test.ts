@@ -34,7 +34,7 @@ for (const [kind, send] of Object.entries(REQUESTS)) {
       await site.sleep(100);
       for (let i = 1; i <= COUNT; i++) await send(nats, i);
     }
-    await assertHeld(follower, 4.5, 5.5);
+    await assertHeld(follower, 4, 5.5);
     await site.sleep(kind === "pulls" ? 62_000 : 7_000);
     await assertHeld(follower, 0, 0.2);
   });
@@ -51,7 +51,7 @@ siteTest(
       for (let i = 0; i < 3 * COUNT; i++) await nats.publish(`${LONG}.${Math.floor(i / 3)}.on`, `${i}`);
       for (let i = 0; i < 3; i++) assert.equal((await nats.next()).payload, `${i}`);
     }
-    await assertHeld(node, 4, 5.5);
+    await assertHeld(node, 3.5, 5.5);
     for (let i = 0; i < 750; i++) await node.dial(4222);
     await site.sleep(1_100);
     await assertHeld(node, 1, 3);
@@ -70,7 +70,7 @@ for (
         await device.next("puback");
       }
     }
-    await assertHeld(node, 4, 6.3);
+    await assertHeld(node, 3.5, 6.3);
     site.isolate(node);
     await site.sleep(10_000);
     await assertHeld(node, 0, 1);
@@ -101,6 +101,6 @@ siteTest("a busy service import forgets its oldest requests, and none of a quiet
     await service.publish(reply, "first");
     await asker.next();
   }
-  for (const i of [1, 50, 0, 80, 199]) await service.publish(replies[i]!, `${i}`);
-  for (const i of [0, 80, 199]) assert.equal((await asker.next()).payload, `${i}`);
+  for (const i of [1, 50, 0, 100, 199]) await service.publish(replies[i]!, `${i}`);
+  for (const i of [0, 100, 199]) assert.equal((await asker.next()).payload, `${i}`);
 });

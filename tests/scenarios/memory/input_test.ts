@@ -71,8 +71,8 @@ siteTest("open atomic batches take a third of the free memory, and one of them h
     let ack;
     for (let i = from; i <= to; i++) {
       const lines = [`Nats-Batch-Id: ${id}`, `Nats-Batch-Sequence: ${i}`];
-      if (i < to || more.length === 0) await nats.publish("A.a", "x".repeat(500_000), { headers: headers(...lines) });
-      else ack = await put(nats, "A.a", headers(...lines, ...more), "x".repeat(500_000));
+      if (i < to || more.length === 0) await nats.publish("A.a", "x".repeat(460_000), { headers: headers(...lines) });
+      else ack = await put(nats, "A.a", headers(...lines, ...more), "x".repeat(460_000));
     }
     return ack?.error?.err_code ?? ack?.seq;
   };

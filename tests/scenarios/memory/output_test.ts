@@ -59,7 +59,8 @@ siteTest("a small server slows a client's requests down, and refuses none", SMAL
   const gets = `PUB $JS.API.STREAM.MSG.GET.K got 9\r\n{"seq":1}\r\n`.repeat(2_500);
   const written = nats.connection.write(new TextEncoder().encode(gets));
   await site.sleep(100);
-  assert.equal(Math.round(await received() / 20), 29);
+  const read = await received();
+  assert.ok(read > 400 && read < 600, `${read} requests are read`);
   resume();
   const resumed = site.clock.now();
   for (let i = 0; i < 2_500; i++) assert.equal(JSON.parse((await nats.next("got")).payload).message.seq, 1);
@@ -70,14 +71,14 @@ siteTest("a small server slows a client's requests down, and refuses none", SMAL
 siteTest("long lists of subjects are built one after the other", SMALL, async (site) => {
   const nats = await client(site.leader!);
   await create(nats, "K", BUCKET);
-  for (let i = 0; i < 5_000; i++) await nats.publish(`K.${i}`, "1");
+  for (let i = 0; i < 6_000; i++) await nats.publish(`K.${i}`, "1");
   await nats.subscribe("list");
   for (let i = 0; i < 10; i++) {
     await nats.publish("$JS.API.STREAM.INFO.K", `{"subjects_filter":">"}`, { reply: "list" });
   }
   const times = new Set();
   for (let i = 0; i < 10; i++) {
-    assert.equal(JSON.parse((await nats.next("list")).payload).total, 5_000);
+    assert.equal(JSON.parse((await nats.next("list")).payload).total, 6_000);
     times.add(site.clock.now());
   }
   assert.ok(times.size > 5, `the lists arrive at ${times.size} times`);

@@ -145,10 +145,10 @@ siteTest(
     await site.leader!.restart();
     const resumed = await site.connect("a", PERSISTENT);
     assert.equal(await site.leader!.metric("nss_mqtt_subscriptions"), count);
-    // The stored filters exceed the smaller server's whole budget, so it queues nothing more.
-    assert.equal(await resumed.publish(filter(count).replace("#", "x"), "1"), 0x97);
+    // The stored filters exceed the smaller server's whole budget, and the queue still has its minimum.
+    assert.equal(await resumed.publish(filter(count).replace("#", "x"), "1"), 0);
     await resumed.publish(filter(count).replace("#", "x"), "0", 0);
-    assert.equal((await resumed.drain()).length, 1);
+    assert.equal((await resumed.drain()).length, 2);
   },
 );
 

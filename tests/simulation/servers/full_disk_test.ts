@@ -1,5 +1,6 @@
 /** One server whose disk fills up: publishers are refused with a reason, nothing acknowledged is lost, and it resumes by itself. */
 import assert from "node:assert/strict";
+import { MemoryBudget } from "../../../src/protocol/memory_budget.ts";
 import { MsgProto, PubAck, PubMsg } from "../../../src/protocol/messages/client_messages.ts";
 import { ConnectRequest } from "../../../src/protocol/messages/client_messages.ts";
 import { SoloJournal } from "../../../src/server/solo_journal.ts";
@@ -30,6 +31,7 @@ class Alone {
     const fail = (reason: string) => this.fatal = reason;
     const server = await StreamingServer.open(
       {
+        memory: new MemoryBudget(),
         settings: {
           clusterId: "alone",
           discoverPrefix: "_STAN.discover",

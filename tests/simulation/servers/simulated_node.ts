@@ -1,4 +1,5 @@
 /** A clustered production server on a simulated clock, network and disk. It can be killed, partitioned and paused. */
+import { MemoryBudget } from "../../../src/protocol/memory_budget.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import type { Files } from "../../../src/ports/files.ts";
 import type { MessageBus } from "../../../src/ports/message_bus.ts";
@@ -137,6 +138,7 @@ export class SimulatedNode {
     if (!await store.tryLock()) throw new Error("the store is in use");
     this.server = await code.StreamingServer.open(
       {
+        memory: new MemoryBudget(),
         settings: {
           clusterId: this.options.clusterId ?? CLUSTER,
           discoverPrefix: "_STAN.discover",

@@ -83,7 +83,6 @@ export interface ClientHost extends SessionHost {
   /** Whether the server has JetStream, but not for this account. */
   lacksJetStream(account: Account): boolean;
   readonly sessions: ReadonlyMap<number, Client>;
-  readonly outputMemory: number;
   readonly output: Pick<OutputLimit, "check">;
   slowConsumer(client: Client): void;
   /** Called after a successful CONNECT; `clientRefused` after a failed one. */

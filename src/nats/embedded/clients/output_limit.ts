@@ -20,8 +20,8 @@ const CHECK_DIVISOR = 16;
 const SHARING = 1 / 8, PAUSING = 1 / 2, FULL = 3 / 4, ONE_CLIENT = 1 / 16;
 /** A socket takes more only when a third of its buffer is free, so one write to a slow reader can take seconds. */
 const LONG_STALLED: Millis = 5_000;
-/** The share of the budget's pool that `max_pending` can claim. The rest is for input, read caches and garbage. */
-const POOL_SHARE = 1 / 2;
+/** Output that the ledger knows of is summed again after this time, because nothing reports that it has drained. */
+const RECORD_INTERVAL: Millis = 100;
 const POLL_INTERVAL: Millis = 10;
 /** The buffers of a fan-out are freed this long after it. */
 const REUSE_TIME: Millis = 1_000;
@@ -35,7 +35,6 @@ const WRITE_TURNS = 32, MANY_WRITES = 64;
 
 type Host = Pick<
   ClientHost,
-  | "outputMemory"
   | "peerOutput"
   | "limits"
   | "memory"
@@ -65,6 +64,7 @@ export class OutputLimit {
   /** The reads that were admitted in this turn. Their output does not exist yet. */
   #admitted = 0;
   #nextTurn: Promise<void> | undefined;
+  #isRecording = false;
 
   constructor(server: Host) {
     this.#server = server;
@@ -72,8 +72,7 @@ export class OutputLimit {
 
   /** The bytes that may wait for all clients together. */
   get limit(): number {
-    const { limits, memory } = this.#server;
-    return this.#limitWith(Math.min(limits.maxPending, POOL_SHARE * memory.pool));
+    return this.#server.memory.buffers.output.limit;
   }
 
   /** Set while publishers must wait. */
@@ -85,11 +84,22 @@ export class OutputLimit {
     return this.#server.peerOutput.isCrowded;
   }
 
-  /** The output for other servers takes up to half of it. */
-  #limitWith(least: number): number {
-    const { outputMemory, memory, peerOutput } = this.#server;
-    const whole = memory.bufferShare * Math.max(outputMemory, least);
-    return Math.floor(Math.max(whole / 2, whole - peerOutput.bytes));
+  /** Reading clients are closed only above this. `max_pending` shrinks only as the lasting holders grow. */
+  get #readersLimit(): number {
+    const { limits, memory } = this.#server;
+    return Math.max(this.limit, Math.floor(limits.maxPending * memory.roomForBuffers / memory.pool));
+  }
+
+  /** Records the output in the ledger, until it has drained. */
+  #record(): void {
+    const { memory: { buffers: { output } }, slabs, clock } = this.#server;
+    output.add(this.#lagging().reduce((sum, { outbox }) => sum + outbox.memory, slabs.payloads.bytes) - output.bytes);
+    if (this.#isRecording || output.bytes === 0) return;
+    this.#isRecording = true;
+    clock.wakeAt(clock.now() + RECORD_INTERVAL, () => {
+      this.#isRecording = false;
+      this.#record();
+    });
   }
 
   /** Called before output is added. It may close any client. */
@@ -166,7 +176,8 @@ export class OutputLimit {
     // The sources of shared payloads are garbage, and so are the new buffers if little is pending.
     if (payloads.isEnabled || own * CHECK_DIVISOR <= 2 * limit) server.reclaimIfGrown();
     this.#closeSlowest(lagging, limit, STALLED);
-    this.#isFull = this.#closeSlowest(lagging, this.#limitWith(server.limits.maxPending), 0) > FULL * limit;
+    this.#isFull = this.#closeSlowest(lagging, this.#readersLimit, 0) > FULL * limit;
+    this.#record();
     if (this.#pause !== undefined || !this.#isCrowded) return;
     this.#pause = this.#poll(() => {
       if (!this.#isCrowded) this.#pause = undefined;

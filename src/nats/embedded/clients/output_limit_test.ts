@@ -5,6 +5,7 @@ import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { MemoryBudget } from "../../../protocol/memory_budget.ts";
+import { fixedBuffer } from "../../../protocol/memory_buffers.ts";
 import { LARGE_SLAB, Outbox, Slabs } from "../output/mod.ts";
 import { OutputLimit } from "./output_limit.ts";
 
@@ -53,13 +54,15 @@ class Reader {
   }
 }
 
+function ledgerWith(limit: number) {
+  return { pool: 1, roomForBuffers: 1, buffers: { output: fixedBuffer(limit) } };
+}
+
 class Server {
   readonly clock = new VirtualClock();
   readonly slabs = new Slabs();
-  readonly peerOutput = { bytes: 0 };
   readonly sessions = new Map<number, Reader>();
-  memory = new MemoryBudget();
-  outputMemory = LIMIT;
+  memory: Pick<MemoryBudget, "pool" | "roomForBuffers"> = ledgerWith(LIMIT);
   readonly limits = { maxPending: LIMIT };
   readonly turn: { source?: Reader | undefined } = {};
   readonly violations = { error() {} };
@@ -134,7 +137,7 @@ Deno.test("input yields to the writes of many clients before they lag", async ()
 
 Deno.test("a fan-out reuses large buffers if each client can have one, and frees them afterwards", async () => {
   for (const [outputMemory, isReused] of [[32 * MB, true], [16 * MB, false]] as const) {
-    const server = Object.assign(new Server(), { outputMemory });
+    const server = Object.assign(new Server(), { memory: ledgerWith(outputMemory) });
     const readers = await server.readers(150);
     const seen = new Set<Uint8Array>();
     const newLargeBuffers = async () => {
@@ -186,8 +189,8 @@ Deno.test("one lagging client delays no publisher, and clients that have stopped
 });
 
 /** The limits of a server with 64 MB. */
-function smallServer(): Server {
-  const server = Object.assign(new Server(), { memory: new MemoryBudget(64 * MB), outputMemory: 0 });
+function smallServer(): Server & { memory: MemoryBudget } {
+  const server = Object.assign(new Server(), { memory: new MemoryBudget(64 * MB) });
   server.limits.maxPending = 40 * MB;
   return server;
 }
@@ -196,9 +199,9 @@ Deno.test("the limit of a small server follows the budget, and spares a reading 
   const server = smallServer();
   const [reader] = await server.readers(1);
   assert.ok(reader !== undefined);
-  assert.equal(server.output.limit, 8 * MB);
+  assert.equal(Math.round(server.output.limit / MB), 10);
   server.memory.hold("connections", 4 * MB);
-  assert.equal(server.output.limit, 6 * MB);
+  assert.equal(Math.round(server.output.limit / MB), 8);
   let sent = 0;
   while (!reader.closed && sent < 100) reader.send("", payloadOf(sent++, MB));
   assert.ok(sent >= 30 && sent <= 33, `${sent} MB`);
@@ -212,11 +215,12 @@ Deno.test("publishes close a stalled client of a small server at the limit", asy
   await server.clock.advance(2_000);
   let sent = 0;
   while (!stalled.closed && sent < 100) stalled.send("", payloadOf(sent++, MB));
-  assert.ok(sent >= 8 && sent <= 10, `${sent} MB`);
+  assert.ok(sent >= 10 && sent <= 12, `${sent} MB`);
 });
 
 Deno.test("reads wait for full output, and close only as many long stalled clients as they must", async () => {
   const server = smallServer();
+  server.memory.hold("connections", 3 * MB);
   const readers = await server.readers(7);
   for (const reader of readers) {
     assert.equal(server.output.crowded(), undefined);
@@ -269,8 +273,13 @@ Deno.test("with and without sharing, each client gets its bytes in order, and al
   }
 });
 
-Deno.test("the output for other servers takes up to half of the limit", () => {
-  const { peerOutput, output } = new Server();
-  const limits = [0, LIMIT / 4, LIMIT].map((bytes) => (peerOutput.bytes = bytes, output.limit));
-  assert.deepEqual(limits, [LIMIT, 3 * LIMIT / 4, LIMIT / 2]);
+Deno.test("waiting output lowers the limits of other buffers, until it has drained", async () => {
+  const server = smallServer();
+  const { publishes } = server.memory.buffers, usual = publishes.limit;
+  const readers = await server.readers(6);
+  for (const reader of readers) reader.send("", payloadOf(reader.id, MB));
+  assert.ok(publishes.limit < usual - 2 * MB);
+  for (const reader of readers) await reader.read();
+  await server.clock.advance(200);
+  assert.equal(publishes.limit, usual);
 });

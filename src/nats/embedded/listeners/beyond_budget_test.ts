@@ -13,7 +13,7 @@ const REFUSAL = /^-ERR 'maximum connections exceeded: insufficient memory .* giv
 
 function fullBudget(): MemoryBudget {
   const budget = new MemoryBudget(64 * 1024 * 1024);
-  budget.hold("connections", budget.capacity);
+  for (const item of ["connections", "subscriptions"] as const) budget.hold(item, budget.capacity / 2);
   return budget;
 }
 
@@ -61,7 +61,7 @@ Deno.test("a local client that was admitted within the budget has no reserve of 
   const memory = new MemoryBudget(64 * 1024 * 1024);
   return withEmbedded({ memory }, async (server) => {
     const client = await RawNatsClient.connect(server.address.port);
-    memory.hold("connections", memory.capacity);
+    memory.hold("subscriptions", memory.capacity);
     assert.equal(await client.ask(`${quietConnect()}SUB a 1\r\n`), "-ERR 'maximum subscriptions exceeded'\r\n");
   });
 });

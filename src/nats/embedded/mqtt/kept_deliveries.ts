@@ -1,5 +1,6 @@
 /** The copies of unacknowledged deliveries that `ack_wait` repeats. All connections share one limit, and equal payloads. */
 import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
+import type { BufferMemory } from "../../../protocol/memory_buffers.ts";
 import { type Delivery, NOTHING } from "../../../protocol/mqtt/mod.ts";
 import { type SharedPayload, SharedPayloads } from "../output/mod.ts";
 
@@ -12,26 +13,31 @@ export interface KeptDelivery {
 }
 
 export class KeptDeliveries {
-  readonly #budget: Pick<MemoryBudget, "workBytes">;
+  readonly #memory: BufferMemory;
   readonly #payloads = new SharedPayloads();
   #bytes = 0;
 
-  constructor(budget: Pick<MemoryBudget, "workBytes">) {
-    this.#budget = budget;
+  constructor(budget: MemoryBudget) {
+    this.#memory = budget.buffers.mqttRepeats;
   }
 
   /** Returns `undefined` at the limit. The caller must {@link release} any other result. */
   keep(delivery: Delivery): KeptDelivery | undefined {
-    if (this.#bytes + this.#payloads.bytes >= this.#budget.workBytes) return undefined;
+    if (this.#memory.bytes >= this.#memory.limit) return undefined;
     const payload = this.#payloads.hold(delivery.message.payload);
     // MQTT 3 has no properties, and a view of them would keep the whole read alive.
     const message = { ...delivery.message, payload: payload.bytes, properties: NOTHING };
-    this.#bytes += DELIVERY_BYTES + message.subject.length;
+    this.#count(DELIVERY_BYTES + message.subject.length);
     return { delivery: { ...delivery, message, isDuplicate: true }, payload };
   }
 
   release({ delivery, payload }: KeptDelivery): void {
-    this.#bytes -= DELIVERY_BYTES + delivery.message.subject.length;
     this.#payloads.release(payload);
+    this.#count(-DELIVERY_BYTES - delivery.message.subject.length);
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    this.#memory.add(this.#bytes + this.#payloads.bytes - this.#memory.bytes);
   }
 }

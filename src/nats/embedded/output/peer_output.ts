@@ -4,6 +4,7 @@
  *
  * Invariant: the total exceeds the limit by at most one message, and by the small messages of connections that keep up.
  */
+import type { BufferMemory } from "../../../protocol/memory_buffers.ts";
 import type { Outbox, OutputTotal } from "./outbox.ts";
 import { SHARED_FROM, SharedPayloads } from "./shared_payloads.ts";
 
@@ -14,21 +15,31 @@ const RESERVED = 16 * 1024;
 const CROWDED = 1 / 16;
 
 export class PeerOutput implements OutputTotal {
-  unshared = 0;
   readonly payloads = new SharedPayloads();
-  readonly #limit: () => number;
+  readonly #memory: BufferMemory;
+  #unshared = 0;
 
-  constructor(limit: () => number) {
-    this.#limit = limit;
+  constructor(memory: BufferMemory) {
+    this.#memory = memory;
+  }
+
+  get unshared(): number {
+    return this.#unshared;
+  }
+
+  /** An outbox sets this after each change, also of its shared payloads. */
+  set unshared(bytes: number) {
+    this.#unshared = bytes;
+    this.#memory.add(this.bytes - this.#memory.bytes);
   }
 
   get bytes(): number {
-    return this.unshared + this.payloads.bytes;
+    return this.#unshared + this.payloads.bytes;
   }
 
   /** Whether a payload should be shared. That is slower than a copy, so it begins when the rest of the total is large. */
   shares(outbox: Outbox, size: number): boolean {
-    return size >= SHARED_FROM && this.bytes - outbox.memory > CROWDED * this.#limit();
+    return size >= SHARED_FROM && this.bytes - outbox.memory > CROWDED * this.#memory.limit;
   }
 
   /**
@@ -37,13 +48,13 @@ export class PeerOutput implements OutputTotal {
    */
   admits({ pending, memory }: Outbox, size: number, spared = 0): boolean {
     if (pending + size <= RESERVED) return true;
-    const limit = this.#limit();
+    const limit = this.#memory.limit;
     const forOthers = spared === 0 ? 0 : Math.min(spared, limit / 2) + size;
     return Math.max(pending, memory) < TIMES_FREE * (limit - forOthers - this.bytes);
   }
 
   /** Whether those who can wait should add no large messages. */
   get isCrowded(): boolean {
-    return this.bytes > CROWDED * this.#limit();
+    return this.bytes > CROWDED * this.#memory.limit;
   }
 }

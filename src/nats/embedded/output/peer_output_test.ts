@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fixedBuffer } from "../../../protocol/memory_buffers.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../../ports/network.ts";
@@ -30,7 +31,7 @@ function peerOf(total: PeerOutput, slabs = new Slabs(), clock = new VirtualClock
 
 Deno.test("the total covers all pending bytes, stays near the limit, and returns to zero", async () => {
   for (let seed = 1; seed <= 10; seed++) {
-    const [random, total] = [new SeededRandom(seed), new PeerOutput(() => LIMIT)];
+    const [random, total] = [new SeededRandom(seed), new PeerOutput(fixedBuffer(LIMIT))];
     const peers = Array.from({ length: seed }, () => peerOf(total));
     for (let step = 0; step < 1_000; step++) {
       const peer = random.pick(peers);
@@ -48,7 +49,7 @@ Deno.test("the total covers all pending bytes, stays near the limit, and returns
 });
 
 Deno.test("a stalled connection takes three quarters of the limit, including half-empty buffers", () => {
-  const [total, slabs] = [new PeerOutput(() => LIMIT), new Slabs()];
+  const [total, slabs] = [new PeerOutput(fixedBuffer(LIMIT)), new Slabs()];
   const stalled = peerOf(total, slabs);
   for (let i = 0; i < 200; i++) stalled.send(LARGE_SLAB / 2 + 1);
   assert.equal(Math.round(4 * slabs.allocated / LIMIT), 3);
@@ -56,7 +57,7 @@ Deno.test("a stalled connection takes three quarters of the limit, including hal
 });
 
 Deno.test("a connection that keeps up gets small messages when the others have taken all", () => {
-  const total = new PeerOutput(() => LIMIT);
+  const total = new PeerOutput(fixedBuffer(LIMIT));
   const admitted = Array.from({ length: 30 }, () => peerOf(total).send(LARGEST)).filter(Boolean);
   assert.equal(admitted.length, LIMIT / LARGEST);
   assert.ok(peerOf(total).send(1_000));
@@ -65,7 +66,7 @@ Deno.test("a connection that keeps up gets small messages when the others have t
 Deno.test("a publisher waits for a crowded connection until that stops reading", async () => {
   const clock = new VirtualClock();
   await clock.advance(1);
-  const { outbox, send, read } = peerOf(new PeerOutput(() => LIMIT), new Slabs(), clock);
+  const { outbox, send, read } = peerOf(new PeerOutput(fixedBuffer(LIMIT)), new Slabs(), clock);
   while (send(LARGEST));
   let isWaiting = true;
   void uncrowded({ outbox, closed: false, stuckWrite: 0, isCrowded: true }, clock, LIMIT).then(() => isWaiting = false);
@@ -76,7 +77,7 @@ Deno.test("a publisher waits for a crowded connection until that stops reading",
 });
 
 Deno.test("stalled connections that share payloads leave room for another", () => {
-  const total = new PeerOutput(() => LIMIT);
+  const total = new PeerOutput(fixedBuffer(LIMIT));
   const { outbox } = peerOf(total);
   for (let i = 0; i < 100 && total.admits(outbox, LARGEST); i++) outbox.share(BYTES.with(0, i));
   assert.equal(Math.round(4 * total.bytes / LIMIT), 3);
@@ -87,7 +88,7 @@ Deno.test("stalled connections that share payloads leave room for another", () =
 Deno.test("a line that is written ahead splits no frame, and shared payloads are counted until written", async () => {
   const bytesOf = (text: string) => new TextEncoder().encode(text);
   for (let seed = 1; seed <= 20; seed++) {
-    const [random, total] = [new SeededRandom(seed), new PeerOutput(() => LIMIT)];
+    const [random, total] = [new SeededRandom(seed), new PeerOutput(fixedBuffer(LIMIT))];
     const written: Uint8Array[] = [];
     const { outbox, read } = peerOf(total, undefined, undefined, (bytes) => written.push(bytes.slice()));
     const frames: string[] = [];
@@ -119,7 +120,7 @@ Deno.test("a line that is written ahead splits no frame, and shared payloads are
 
 Deno.test("connections leave the spared bytes free, up to half of the limit", () => {
   for (const [spared, free] of [[0, 0], [2 * LARGEST, 3 * LARGEST], [10 * LIMIT, LIMIT / 2 + LARGEST]]) {
-    const total = new PeerOutput(() => LIMIT);
+    const total = new PeerOutput(fixedBuffer(LIMIT));
     for (let i = 0; i < 30; i++) {
       const { outbox } = peerOf(total);
       if (total.admits(outbox, LARGEST, spared)) outbox.share(BYTES.with(0, i));
@@ -131,7 +132,7 @@ Deno.test("connections leave the spared bytes free, up to half of the limit", ()
 Deno.test("in a shortage, an outbox holds no buffer that is mostly empty", () => {
   const slabs = new Slabs();
   slabs.payloads.isEnabled = true;
-  const { outbox, send } = peerOf(new PeerOutput(() => LIMIT), slabs);
+  const { outbox, send } = peerOf(new PeerOutput(fixedBuffer(LIMIT)), slabs);
   for (let i = 0; i < 1_000; i++) {
     send(100);
     assert.ok(outbox.memory <= 2 * outbox.pending + 8_192 && slabs.allocated >= outbox.pending, `message ${i}`);

@@ -18,13 +18,15 @@ const MUCH = 1024 * 1024;
 const SOME = 16 * 1024;
 const A_WHILE: Millis = 100;
 
+/** The most that is unconfirmed, as a share of the limit on the output for other servers. */
+const WINDOW_SHARE = 1 / 8;
 const nothing: Uint8Array = new Uint8Array(0);
 
 interface StreamHost {
   readonly slabs: Slabs;
   readonly clock: Clock;
   readonly limits: { readonly maxUnconfirmed: number };
-  readonly memory: { readonly inFlightShare: number };
+  readonly memory: { readonly buffers: { readonly peerOutput: { readonly limit: number } } };
 }
 
 export class RouteStream implements Connection {
@@ -58,7 +60,8 @@ export class RouteStream implements Connection {
   #isClosed = false;
 
   constructor(connection: Connection, { slabs, clock, limits, memory }: StreamHost) {
-    this.#window = () => Math.max(2 * MUCH, memory.inFlightShare * limits.maxUnconfirmed);
+    this.#window = () =>
+      Math.max(2 * MUCH, Math.min(limits.maxUnconfirmed, memory.buffers.peerOutput.limit * WINDOW_SHARE));
     this.#connection = connection;
     this.#clock = clock;
     this.#sent = new SentBytes(slabs);

@@ -26,7 +26,7 @@ const host = {
   slabs: new Slabs(),
   clock: new VirtualClock(),
   limits: { maxUnconfirmed: 4 * MB },
-  memory: { inFlightShare: 1 / 2 },
+  memory: { buffers: { peerOutput: { limit: 16 * MB } } },
 };
 
 Deno.test("at most two megabytes are unconfirmed, and a new connection resends them", async () => {

@@ -11,6 +11,7 @@
 import type { Cancel, Clock } from "../../../ports/clock.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import type { InputHolder } from "./input_buffers.ts";
+import type { BufferMemory } from "../../../protocol/memory_buffers.ts";
 import { assert } from "../../../protocol/assert.ts";
 
 /** Stalls are counted in checks and not in time, so that a pause of this process closes no connection. */
@@ -33,12 +34,6 @@ export interface FrameHolder extends InputHolder {
   readonly frameSince?: Millis | undefined;
 }
 
-export interface FrameLimit {
-  bytes(): number;
-  /** Large frames turn into garbage quickly, so this is called while they arrive. */
-  reclaim(): void;
-}
-
 interface Reservation {
   readonly account: string;
   granted: number;
@@ -52,7 +47,8 @@ interface Reservation {
 }
 
 export class FrameMemory {
-  readonly #limit: FrameLimit;
+  readonly #memory: BufferMemory;
+  readonly #reclaim: () => void;
   readonly #clock: Clock;
   readonly #reservations = new Map<FrameHolder, Reservation>();
   /** Holders that already have memory come first, because they free it when they finish. */
@@ -61,12 +57,13 @@ export class FrameMemory {
   readonly #receiving = new Map<string, number>();
   /** The same, without the slow ones. */
   readonly #receivingFast = new Map<string, number>();
-  #total = 0;
   #receivedSinceReclaim = 0;
   #cancelCheck: Cancel | undefined;
 
-  constructor(limit: FrameLimit, clock: Clock) {
-    this.#limit = limit;
+  /** Large frames turn into garbage quickly, so `reclaim` is called while they arrive. */
+  constructor(memory: BufferMemory, clock: Clock, reclaim: () => void) {
+    this.#memory = memory;
+    this.#reclaim = reclaim;
     this.#clock = clock;
   }
 
@@ -97,14 +94,14 @@ export class FrameMemory {
 
   /** Whether so much is free that a frame may reserve `bytes` ahead. */
   isAmpleFor(bytes: number): boolean {
-    return this.#total + bytes <= AMPLE_SHARE * this.#limit.bytes();
+    return this.#memory.bytes + bytes <= AMPLE_SHARE * this.#memory.limit;
   }
 
   /** Counts the bytes of a large frame that have been read. */
   received(bytes: number): void {
     if ((this.#receivedSinceReclaim += bytes) < RECLAIM_INTERVAL) return;
     this.#receivedSinceReclaim = 0;
-    this.#limit.reclaim();
+    this.#reclaim();
   }
 
   #enqueue(reservation: Reservation, bytes: number): void {
@@ -117,11 +114,11 @@ export class FrameMemory {
   }
 
   #admit(): void {
-    const limit = this.#limit.bytes();
+    const limit = this.#memory.limit;
     const waiting: Reservation[] = [];
     for (const reservation of this.#queue) {
       const { account, isSlow, granted, request: { bytes = 0 } = {} } = reservation;
-      const total = this.#total + bytes - granted;
+      const total = this.#memory.bytes + bytes - granted;
       const passesSlow = !isSlow && total <= 2 * limit && !this.#receivingFast.has(account);
       if ((waiting.length === 0 && total <= limit) || passesSlow || !this.#receiving.has(account)) {
         this.#grant(reservation, bytes);
@@ -134,7 +131,7 @@ export class FrameMemory {
   }
 
   #grant(reservation: Reservation, bytes: number): void {
-    this.#total += bytes - reservation.granted;
+    this.#memory.add(bytes - reservation.granted);
     this.#count(reservation, -1);
     if (reservation.request !== undefined) reservation.since = this.#clock.now() - reservation.since;
     reservation.request?.resolve();
@@ -168,7 +165,7 @@ export class FrameMemory {
   #check(): void {
     this.#cancelCheck = undefined;
     const stalled = [...this.#reservations].filter(([holder, reservation]) => hasStalled(holder, reservation));
-    const why = `incomplete messages take more than ${this.#limit.bytes()} bytes: closing a client that has stalled`;
+    const why = `incomplete messages take more than ${this.#memory.limit} bytes: closing a client that has stalled`;
     for (const [holder] of stalled) {
       if (this.#queue.length === 0) return;
       this.reserve(holder, 0);

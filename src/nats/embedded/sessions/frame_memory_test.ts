@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fixedBuffer } from "../../../protocol/memory_buffers.ts";
 import { SeededRandom } from "../../../../tests/support/seeded_random.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import { FrameMemory } from "./frame_memory.ts";
@@ -25,7 +26,7 @@ class Holder {
 
 function memoryOf(limit: number): [FrameMemory, VirtualClock] {
   const clock = new VirtualClock();
-  return [new FrameMemory({ bytes: () => limit, reclaim() {} }, clock), clock];
+  return [new FrameMemory(fixedBuffer(limit), clock, () => {}), clock];
 }
 
 Deno.test("frames wait in order, and a small one does not overtake", async () => {

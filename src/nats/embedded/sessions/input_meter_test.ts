@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fixedBuffer } from "../../../protocol/memory_buffers.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Connection } from "../../../ports/network.ts";
 import { FrameMemory } from "./frame_memory.ts";
@@ -11,7 +12,7 @@ function setUp() {
   const clock = new VirtualClock();
   const limits = {
     loginBuffers: new InputBuffers(MB, undefined),
-    frameMemory: new FrameMemory({ bytes: () => MB, reclaim() {} }, clock),
+    frameMemory: new FrameMemory(fixedBuffer(MB), clock, () => {}),
   };
   const open = () => {
     const connection = { receivedBytes: 0 };

@@ -164,7 +164,7 @@ export interface ApiDependencies {
   readonly clustered: boolean;
   /** Called for each request that is refused because too many are in flight. */
   readonly overloaded?: () => void;
-  readonly memory?: { readonly budget: Pick<MemoryBudget, "evictable" | "reclaim" | "workBytes"> } | undefined;
+  readonly memory: { readonly budget: MemoryBudget };
   /** `strict: false` in the configuration. */
   readonly isLenient?: boolean | undefined;
   /** Commits the acks that retention has not seen yet. */
@@ -197,12 +197,12 @@ export class Api {
 
   constructor(deps: ApiDependencies, operations: ApiOperations) {
     this.#deps = deps;
-    this.#inFlight = new RequestsInFlight(deps.memory?.budget);
+    this.#inFlight = new RequestsInFlight(deps.memory.budget);
     this.#operations = operations;
     this.#routes = new Routes(operations);
     this.#held = new RequestReplay(
       deps.clustered ? { replies: deps.publisher.replies, clock: deps.clock, account: deps.account } : undefined,
-      deps.memory?.budget.evictable,
+      deps.memory.budget.evictable,
     );
     this.#requests = new TurnQueue(deps.clock, REQUESTS_PER_TURN);
     this.#gets = new TurnQueue(deps.clock, GETS_PER_TURN);
@@ -433,7 +433,7 @@ export class Api {
     // A stored message in base64, or a long list, may exceed max_payload. nats-server sends such replies too.
     if (headers === "" && bytes.length <= bus.maxPayload) bus.publish(reply, bytes, 0, bytes.length, provenance);
     else bus.publishAs!(reply, reply, NONE, bytes, 0, headers.length, bytes.length, provenance);
-    if (bytes.length >= LARGE_REPLY) this.#deps.memory?.budget.reclaim();
+    if (bytes.length >= LARGE_REPLY) this.#deps.memory.budget.reclaim();
     // The audit advisory must not reveal messages to its subscribers.
     if (stored !== undefined) return;
     this.#advisories.audit({

@@ -1,19 +1,23 @@
 /** Limits one account's API requests in flight. Clients get backpressure before the memory causes a refusal. */
-import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
+import { type MemoryBudget, TIMES_FREE } from "../../../protocol/memory_budget.ts";
+import type { BufferMemory } from "../../../protocol/memory_buffers.ts";
+import { thresholdOf } from "../../../protocol/memory_rule.ts";
 
 /** As on nats-server. */
 const IN_FLIGHT_MAX = 10_000;
 const REQUEST_BYTES = 900;
+/** The accounts share one buffer. */
+const OF_ACCOUNT = { minimum: 16 * REQUEST_BYTES, timesFree: TIMES_FREE };
 /** Shares of what the memory has room for. Each client that is held back has added one more request. */
 const HOLDING = 1 / 4, RESUMING = 1 / 8;
 
 export class RequestsInFlight {
-  readonly #budget: Pick<MemoryBudget, "workBytes"> | undefined;
+  readonly #memory: BufferMemory;
   #count = 0;
   #drained: PromiseWithResolvers<void> | undefined;
 
-  constructor(budget: Pick<MemoryBudget, "workBytes"> | undefined) {
-    this.#budget = budget;
+  constructor(budget: MemoryBudget) {
+    this.#memory = budget.buffers.requests;
   }
 
   get count(): number {
@@ -31,16 +35,19 @@ export class RequestsInFlight {
 
   begin(): void {
     this.#count++;
+    this.#memory.add(REQUEST_BYTES);
   }
 
   end(): void {
     this.#count--;
+    this.#memory.add(-REQUEST_BYTES);
     if (this.#drained === undefined || this.#count > RESUMING * this.#room) return;
     this.#drained.resolve();
     this.#drained = undefined;
   }
 
   get #room(): number {
-    return (this.#budget?.workBytes ?? Infinity) / REQUEST_BYTES;
+    const { limit, bytes } = this.#memory;
+    return thresholdOf(OF_ACCOUNT, this.#count * REQUEST_BYTES, limit - bytes, limit) / REQUEST_BYTES;
   }
 }

@@ -1,5 +1,4 @@
 /** Builds the stream info of the JetStream API. */
-import type { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ClusterPage } from "../../../ports/journal.ts";
 import { shownStreamConfig } from "../../../protocol/jetstream/mod.ts";
@@ -30,7 +29,6 @@ const ENTRY_MEMORY = 256;
 export async function streamInfo(
   stores: MessageStores & ClusterFacts & {
     readonly clock: Clock;
-    readonly memory?: { readonly budget: MemoryBudget } | undefined;
   },
   channel: StreamChannel,
   cluster: ClusterPage | undefined,
@@ -44,7 +42,7 @@ export async function streamInfo(
   const deleted = gone > 0 && details.deleted === true ? channel.stream.contents.gaps(first, last, DELETED_MAX) : [];
   const oldest = count === 0 ? undefined : await readHead(stores, channel, first, last);
   const listed = details.subjects === undefined ? 0 : Math.min(subjects, SUBJECTS_MAX);
-  for (let turn; listed > 0 && (turn = stores.memory?.budget.waitForOutput(listed * ENTRY_MEMORY));) await turn;
+  for (let turn; listed > 0 && (turn = stores.memory.output.wait(listed * ENTRY_MEMORY));) await turn;
   const list = details.subjects === undefined ? undefined : listSubjects(channel, details);
   return {
     ...list?.paging,

@@ -22,7 +22,7 @@ const BYTES_AT_ONCE = 256 * 1024;
 /** Publishers that are faster than the backup must not keep it from ending. */
 const ROUNDS_MAX = 8;
 
-type Dependencies = StreamDependencies & { readonly memory?: MemoryAdmission | undefined };
+type Dependencies = StreamDependencies & { readonly memory: MemoryAdmission };
 
 export class SnapshotMessages {
   /** Where the stream ended when the current round began. */
@@ -67,8 +67,8 @@ export class SnapshotMessages {
     };
     check();
     if (this.#next <= this.last) {
-      memory?.budget.reclaim();
-      const bytes = Math.min(BYTES_AT_ONCE, memory?.budget.scanBytes ?? Infinity);
+      memory.budget.reclaim();
+      const bytes = Math.min(BYTES_AT_ONCE, memory.budget.scanBytes);
       this.#next = await reader.read(channel.name, this.#next, this.last, bytes, (sequence, ...stored) => {
         const message = this.#messageOf(sequence, ...stored);
         if (message !== undefined) take(message);

@@ -28,7 +28,7 @@ const BUFFER_BYTES = 16 * 1024 * 1024;
 export interface AckDependencies extends Omit<ServicesDependencies, "abandoned" | "resumed" | "pinChanged"> {
   readonly services: ConsumerServices;
   readonly advisories: Advisories;
-  readonly memory?: { readonly budget: MemoryBudget } | undefined;
+  readonly memory: { readonly budget: MemoryBudget };
 }
 
 export class Acks {
@@ -46,7 +46,7 @@ export class Acks {
 
   constructor(deps: AckDependencies) {
     this.#deps = deps;
-    this.#held = new RequestBuffer(Windows.request, BUFFER_BYTES, deps.memory?.budget.evictable);
+    this.#held = new RequestBuffer(Windows.request, BUFFER_BYTES, deps.memory.budget.evictable);
     this.#arrival = new ArrivalTime(deps.clock);
     this.#subject = new AckSubjectReader(deps.domain);
     this.#confirmation = new AtTurnEnd(deps.clock, () => this.#confirm());

@@ -1,9 +1,15 @@
 /** What a published message adds to its stream's memory, and whether the budget admits that. */
 import type { Inbound } from "../../../ports/message_bus.ts";
 import { type ApiError, ApiErrors, readPublishConditions } from "../../../protocol/jetstream/mod.ts";
-import type { StateClass } from "../../../protocol/memory_budget.ts";
-import { ID_BYTES, MEMORY_OF, memoryOfSubject, ROW_BYTES, type Stream, TTL_BYTES } from "../../../streaming/mod.ts";
-import type { MemoryAdmission } from "../../memory/mod.ts";
+import {
+  ID_BYTES,
+  MEMORY_OF,
+  memoryOfSubject,
+  ROW_BYTES,
+  type StreamChannel,
+  TTL_BYTES,
+} from "../../../streaming/mod.ts";
+import { markersOf, type MemoryAdmission } from "../../memory/mod.ts";
 
 /** The most that headers add beyond their own length. */
 const HEADER_BYTES = ID_BYTES + TTL_BYTES + Math.max(MEMORY_OF.schedule, MEMORY_OF.counter);
@@ -23,13 +29,13 @@ export function mostMemoryOf({ holdsMessages }: MemoryAdmission, message: Inboun
 /** Decides near the limit. `subject` is the stored one. `deleted`: see `bytesDeletedBy`. */
 export function refusalOfMemory(
   memory: MemoryAdmission,
-  stream: Stream,
+  channel: StreamChannel,
   subject: Uint8Array,
   { buffer, headersStart, payloadStart, payloadEnd }: Inbound,
   deleted: number | undefined,
 ): ApiError | undefined {
+  const { config, index, contents, ids } = channel.stream;
   if (deleted !== undefined && deleted > 0) return undefined;
-  const { config, index, contents, ids } = stream;
   const { id, ttl } = readPublishConditions(buffer, headersStart, payloadStart) ?? {};
   // A publisher that repeats a stored message must get its ack.
   if (id !== undefined && ids.find(id) !== undefined) return undefined;
@@ -39,14 +45,17 @@ export function refusalOfMemory(
   const evicts = config.discard === "old" && ((config.max_msgs > 0 && contents.size >= config.max_msgs) ||
     (config.max_bytes > 0 && contents.bytes + size > config.max_bytes));
   let bytes = id === undefined ? 0 : ID_BYTES + id.length;
-  let kind: StateClass = deleted === undefined ? "message" : "reader";
-  if (!isOverwrite && index !== undefined) bytes += ROW_BYTES + (ttl === undefined ? 0 : TTL_BYTES);
-  if (memory.holdsMessages) bytes += size - (isOverwrite ? contents.sizeAt(known?.first ?? 0) : 0);
+  const replaced = isOverwrite ? known?.first ?? 0 : evicts ? contents.first : 0;
+  if (index !== undefined && replaced === 0) bytes += ROW_BYTES + (ttl === undefined ? 0 : TTL_BYTES);
+  // A limit on bytes evicts as much as the message adds.
+  const isBounded = evicts && config.max_bytes > 0 && contents.bytes + size > config.max_bytes;
+  if (memory.holdsMessages && !isBounded) bytes += size - contents.sizeAt(replaced);
   if (known === undefined && index !== undefined) {
-    bytes += memoryOfSubject(subject.length);
-    kind = "addition";
+    const evicted = index.subjectAt(replaced);
+    bytes += memoryOfSubject(subject.length) - (evicted?.count === 1 ? memoryOfSubject(evicted.nameLength) : 0);
   }
-  // The evicted message may be smaller, or leave its subject behind, so this is not free.
-  const refusal = memory.refusalToIndex(evicts && id === undefined ? "reader" : kind, bytes);
+  const refusal = deleted === undefined
+    ? memory.refusalToStore(channel, bytes)
+    : memory.refusalOf(markersOf(channel), memory.copies * bytes);
   return refusal === undefined ? undefined : insufficientMemory(refusal);
 }

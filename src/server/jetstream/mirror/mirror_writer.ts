@@ -154,8 +154,8 @@ export class MirrorWriter implements MessageSink {
   }
 
   admits(message: OriginMessage): boolean {
-    if (message.payload.length >= LARGE_COMMIT) this.#deps.memory?.budget.reclaim();
-    return this.#deps.memory?.budget.copies.admits(this, memoryOf([message])) ?? true;
+    if (message.payload.length >= LARGE_COMMIT) this.#deps.memory.budget.reclaim();
+    return this.#deps.memory.budget.copies.admits(this, memoryOf([message]));
   }
 
   push(message: OriginMessage): void {
@@ -324,11 +324,11 @@ export class MirrorWriter implements MessageSink {
     while (!this.#isStopped && this.#queue.length > 0 && this.#stream !== undefined) {
       const before = this.position;
       const writeNext = () => this.#writeNext();
-      const isLarge = memory !== undefined && this.#queueBytes >= LARGE_COMMIT;
+      const isLarge = this.#queueBytes >= LARGE_COMMIT;
       if (!await (isLarge ? inTurn(memory.budget.copies, writeNext) : writeNext())) continue;
       if (this.position > before) retryAfter = RETRY_FIRST;
       else if (!this.#isStopped) {
-        if (this.#queue.length > 1 && this.#deps.memory?.budget.copies.isShort === true) this.#dropAfter(1);
+        if (this.#queue.length > 1 && this.#deps.memory.budget.copies.isShort) this.#dropAfter(1);
         await sleep(clock, retryAfter);
         retryAfter = Math.min(2 * retryAfter, RETRY_LAST);
       }
@@ -336,7 +336,7 @@ export class MirrorWriter implements MessageSink {
       if (pauses.isDue) await pauses.pause();
     }
     // What is left belongs to a stopped writer or a deleted stream.
-    this.#deps.memory?.budget.copies.set(this, 0);
+    this.#deps.memory.budget.copies.set(this, 0);
     this.#isWriting = false;
   }
 
@@ -357,7 +357,7 @@ export class MirrorWriter implements MessageSink {
 
   #count(bytes: number): void {
     this.#queueBytes += bytes;
-    this.#deps.memory?.budget.copies.set(this, this.#isStopped ? 0 : this.#queueBytes);
+    this.#deps.memory.budget.copies.set(this, this.#isStopped ? 0 : this.#queueBytes);
   }
 
   #nextBatch(stream: Stream): Batch {
@@ -402,7 +402,7 @@ export class MirrorWriter implements MessageSink {
     const stored = this.#queue.findIndex(({ sequence }) => sequence > position);
     const freed = memoryOf(this.#queue.splice(0, stored < 0 ? Infinity : stored));
     this.#count(-freed);
-    if (freed >= LARGE_COMMIT) this.#deps.memory?.budget.reclaim();
+    if (freed >= LARGE_COMMIT) this.#deps.memory.budget.reclaim();
     while ((this.#waiters[0]?.sequence ?? Infinity) <= position) this.#waiters.shift()?.callback();
   }
 

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../../tests/support/virtual/ample_memory.ts";
 import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
 import { MemoryNet } from "../../../../tests/support/virtual/memory_bus.ts";
 import { RecordingLog } from "../../../../tests/support/recording_log.ts";
@@ -50,7 +51,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
   };
   const storeLimits = { file: -1, memory: -1 };
   const bus = net.connect("hub");
-  const writes = new StreamWrites();
+  const writes = new StreamWrites(ampleMemory());
   writes.rules = {
     refusalToGrow: (stream, size) => refusalToGrow({ machine, storeLimits }, stream, size),
     republish: (publish, outcome) => republishStored({ bus, machine }, driver.channel(CHANNEL), publish, outcome),
@@ -61,7 +62,7 @@ async function fixture(kind: OriginKind, options: Partial<StreamConfig>, held: n
     log,
     ...{ machine, clock, domain: "", bus, nuid: new Nuid(new SeededRandom(1)) },
     journal: { commit } as unknown as Journal,
-    ...{ recorder: { channels: new Map() } } as unknown as MessageStores,
+    ...{ recorder: { channels: new Map() }, memory: ampleMemory() } as unknown as MessageStores,
   });
   const configure = async (more: Partial<StreamConfig>) => {
     driver.stream({ name: "copy", subjects: [], ...options, ...more }, CHANNEL);

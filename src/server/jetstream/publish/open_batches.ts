@@ -51,7 +51,7 @@ export interface BatchDependencies {
   readonly clock: Clock;
   /** The most bytes of all open batches. One batch may have at most half of them. */
   readonly maxBytes: number;
-  readonly budget: Pick<MemoryBudget, "openBatchBytes" | "openBatchesMax" | "reclaim">;
+  readonly budget: MemoryBudget;
   readonly limits?: BatchLimits | undefined;
   /** Called for a batch that is dropped. With a reason, its publisher may not learn of that. */
   readonly abandoned: (batch: OpenBatch, reason: AbandonReason | undefined) => void;
@@ -103,7 +103,7 @@ export class OpenBatches {
     batch.messages.push(publish);
     batch.bytes += bytes;
     this.#bytes += bytes;
-    this.#deps.budget.openBatchBytes += bytes + MESSAGE_BYTES;
+    this.#deps.budget.buffers.batches.add(bytes + MESSAGE_BYTES);
     if (commit !== END_OF_BATCH && problem !== undefined) batch.problem ??= { index: sequence - 1, error: problem };
     if (commit === undefined) return void this.#extend(batch);
     this.#remove(batch);
@@ -150,16 +150,16 @@ export class OpenBatches {
     count: number,
     bytes: number,
   ): [ApiError, AbandonReason?] | undefined {
-    const { maxBytes, budget } = this.#deps;
+    const { maxBytes, budget: { buffers: { batches } } } = this.#deps;
     if (commit !== "1" && commit !== END_OF_BATCH) return [PublishErrors.atomicCommitInvalid];
     if (requiredLevel !== undefined && exceedsApiLevel(requiredLevel)) {
       return [ApiErrors.apiLevelRequired, "unsupported"];
     }
     if (sequence !== batch.messages.length + 1 || count === 0) return [PublishErrors.atomicIncomplete, "incomplete"];
     if (count > this.#limits.max_msgs) return [atomicTooLarge(String(this.#limits.max_msgs)), "large"];
-    const limit = Math.min(BATCH_BYTES_MAX, Math.floor(Math.min(maxBytes, budget.openBatchesMax) / 2));
+    const limit = Math.min(BATCH_BYTES_MAX, Math.floor(Math.min(maxBytes, batches.limit) / 2));
     if (batch.bytes + bytes > limit) return [atomicTooLarge(`${limit} bytes`), "large"];
-    const isFull = this.#bytes + bytes > maxBytes || budget.openBatchBytes + bytes > budget.openBatchesMax;
+    const isFull = this.#bytes + bytes > maxBytes || batches.bytes + bytes > batches.limit;
     return isFull ? [PublishErrors.atomicTooMany, "large"] : undefined;
   }
 
@@ -193,7 +193,7 @@ export class OpenBatches {
     if (batches.size === 0) this.#streams.delete(batch.channel);
     this.#all.delete(batch);
     this.#bytes -= batch.bytes;
-    this.#deps.budget.openBatchBytes -= batch.bytes + MESSAGE_BYTES * batch.messages.length;
+    this.#deps.budget.buffers.batches.add(-batch.bytes - MESSAGE_BYTES * batch.messages.length);
     if (this.#all.size > 0) return;
     this.#timer?.();
     this.#timer = undefined;

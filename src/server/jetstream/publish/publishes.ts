@@ -40,7 +40,6 @@ import { SubjectSubscriptions } from "./subject_subscriptions.ts";
 import { refuseUncaptured, type UncapturedDependencies } from "./uncaptured_publishes.ts";
 import { appliesTo, Feature } from "../../../protocol/features.ts";
 import { runInSlices } from "../../../ports/time_slices.ts";
-import { MemoryBudget } from "../../../protocol/memory_budget.ts";
 import type { MemoryAdmission } from "../../memory/mod.ts";
 import { STREAM_OFFLINE } from "../limits/offline_streams.ts";
 import { mostMemoryOf, refusalOfMemory } from "../limits/publish_memory.ts";
@@ -65,7 +64,7 @@ export interface PublishDependencies extends UncapturedDependencies {
   readonly publisher: Publisher;
   readonly advisories: Pick<Advisories, "batchAbandoned">;
   readonly domain: string;
-  readonly memory?: MemoryAdmission | undefined;
+  readonly memory: MemoryAdmission;
   readonly serverLimits?: CapacityDependencies["serverLimits"];
   readonly storeLimits?: CapacityDependencies["storeLimits"];
   /** Buffers a publish while another server leads; absent on a standalone server. */
@@ -113,7 +112,7 @@ export class StreamPublishes implements PlainReplies {
     this.#deps = deps;
     const maxBytes = deps.publisher.maxWaitingBytes / 2;
     const { clock, serverLimits: { batch: limits } = {} } = deps;
-    const budget = deps.memory?.budget ?? new MemoryBudget();
+    const budget = deps.memory.budget;
     this.#batches = new OpenBatches({
       clock,
       maxBytes,
@@ -259,7 +258,7 @@ export class StreamPublishes implements PlainReplies {
     const freesSpace = deleted !== undefined && deleted > size;
     const refusal = this.#refusalOf(stream, received) ??
       (freesSpace ? undefined : refusalToGrow(this.#deps, stream, size)) ??
-      this.#refusalOfMemory(stream, endpoint, received, deleted);
+      this.#refusalOfMemory(known as StreamChannel, endpoint, received, deleted);
     if (refusal !== undefined) return this.#refuse(stream, endpoint, received, refusal);
     const message = admitPublish(machine, known, received);
     if (message === undefined) return publisher.replies.record(keyOf(endpoint, received));
@@ -277,10 +276,15 @@ export class StreamPublishes implements PlainReplies {
     this.#refuse(stream, endpoint, message, TOO_MANY_WAITING);
   }
 
-  #refusalOfMemory(stream: Stream, endpoint: Endpoint, message: Inbound, deleted?: number): ApiError | undefined {
+  #refusalOfMemory(
+    channel: StreamChannel,
+    endpoint: Endpoint,
+    message: Inbound,
+    deleted?: number,
+  ): ApiError | undefined {
     const { memory } = this.#deps;
-    if (memory === undefined || memory.admitsAtOnce(mostMemoryOf(memory, message))) return undefined;
-    return refusalOfMemory(memory, stream, storedSubject(endpoint, message), message, deleted);
+    if (memory.admitsAtOnce(mostMemoryOf(memory, message))) return undefined;
+    return refusalOfMemory(memory, channel, storedSubject(endpoint, message), message, deleted);
   }
 
   #propose({ name, stream }: StreamChannel, endpoint: Endpoint, message: Inbound, isConditional: boolean): void {

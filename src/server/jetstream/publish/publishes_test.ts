@@ -1,5 +1,6 @@
 /** How a follower subscribes to the subjects of many streams. */
 import assert from "node:assert/strict";
+import { ampleMemory } from "../../../../tests/support/virtual/ample_memory.ts";
 import { MachineDriver } from "../../../../tests/support/machine/machine_driver.ts";
 import { VirtualClock } from "../../../../tests/support/virtual/virtual_clock.ts";
 import type { Handler } from "../../../ports/message_bus.ts";
@@ -24,7 +25,7 @@ class Follower {
       this.handlers.set(subject, handler);
       return { unsubscribe: () => this.handlers.delete(subject) };
     };
-    const deps = { machine, clock: this.clock, bus: { subscribe }, keep: () => this.buffered++ };
+    const deps = { machine, memory: ampleMemory(), clock: this.clock, bus: { subscribe }, keep: () => this.buffered++ };
     this.publishes = new StreamPublishes({ ...deps, domain: "", publisher: { maxWaitingBytes: 1 } } as never);
   }
 }

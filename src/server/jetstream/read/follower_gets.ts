@@ -24,7 +24,7 @@ export class FollowerGets {
   readonly #inFlight: RequestsInFlight;
 
   constructor(deps: StreamDependencies) {
-    this.#inFlight = new RequestsInFlight(deps.memory?.budget);
+    this.#inFlight = new RequestsInFlight(deps.memory.budget);
     this.#deps = deps;
     this.#turns = new TurnQueue(deps.clock, GETS_PER_TURN);
   }

@@ -26,7 +26,7 @@ const varints = new VarintReader();
 export interface MessageStores {
   readonly reader: MessageReader;
   readonly recorder: Recorder;
-  readonly memory?: MemoryAdmission | undefined;
+  readonly memory: MemoryAdmission;
 }
 
 export interface StoredCopy {
@@ -82,7 +82,7 @@ export function useStored<T>(
   for (let at = Math.max(from, messages.first, 1); at <= last && found === undefined;) {
     const next = stores.reader.read(name, at, last, 1, (sequence, buffer, start, end) => {
       if (stream !== undefined && !stream.contents.retains(sequence)) return true;
-      if (end - start >= LARGE_MESSAGE) stores.memory?.budget.reclaim();
+      if (end - start >= LARGE_MESSAGE) stores.memory.budget.reclaim();
       found ??= use(sequence, buffer, start, end);
       return false;
     });

@@ -1,11 +1,13 @@
-/** Keeps a bridge's queue within `max_bytes`. */
+/** Keeps a bridge's queue within `max_bytes`, and below its threshold of memory. */
 import type { MqttMessage } from "../../../protocol/mqtt/mod.ts";
 import type { Sequence } from "../../../protocol/units.ts";
+import { admitsEntry } from "../account_memory.ts";
 import { Kind, recordSizeOf } from "../records.ts";
 import type { QueueLimit } from "../session.ts";
 import type { BridgeContext } from "./context.ts";
 
 const REMEDY = 'Restore the connection, or raise "max_bytes" of the bridge and reload.';
+const MEMORY_REMEDY = "Restore the connection, or give the server more memory.";
 
 export class BridgeLimit implements QueueLimit {
   readonly #context: BridgeContext;
@@ -20,7 +22,7 @@ export class BridgeLimit implements QueueLimit {
 
   get isFull(): boolean {
     const { session: { queue }, settings: { maxBytes } } = this.#context;
-    return queue.count > 0 && queue.bytes + this.#wanted > maxBytes;
+    return queue.lacksMemory || (queue.count > 0 && queue.bytes + this.#wanted > maxBytes);
   }
 
   /** An empty queue takes any message. */
@@ -32,14 +34,22 @@ export class BridgeLimit implements QueueLimit {
     return lacksSpace;
   }
 
-  refusalOf(message: MqttMessage): string | undefined {
-    const { name, discardsOld } = this.#context.settings;
-    if (discardsOld || !this.#lacksSpaceFor(message)) return undefined;
-    return `the queue of bridge ${JSON.stringify(name)} is full: restore its connection, or raise its max_bytes`;
+  /** Otherwise the entry is admitted. */
+  #lacksMemoryFor(message: MqttMessage): boolean {
+    const { session: { queue }, parts: { memory } } = this.#context;
+    return queue.lacksMemory = queue.count > 0 && !admitsEntry(memory, queue, message);
   }
 
-  admit(message: MqttMessage): boolean {
-    if (!this.#lacksSpaceFor(message)) return true;
+  refusalOf(message: MqttMessage): string | undefined {
+    const { name, discardsOld } = this.#context.settings;
+    if (discardsOld) return undefined;
+    const limit = this.#lacksSpaceFor(message) ? "its max_bytes" : this.#lacksMemoryFor(message) && "the memory limit";
+    if (limit === false) return undefined;
+    return `the queue of bridge ${JSON.stringify(name)} is full: restore its connection, or raise ${limit}`;
+  }
+
+  admit(message: MqttMessage, wasAsked: boolean): boolean {
+    if (!this.#lacksSpaceFor(message)) return this.#admitToMemory(message, wasAsked);
     if (!this.#context.settings.discardsOld) {
       this.#context.dropped({ cause: "its queue is full, and their publishers cannot be refused", remedy: REMEDY });
       return false;
@@ -49,6 +59,15 @@ export class BridgeLimit implements QueueLimit {
     while (this.#lacksSpaceFor(message) && this.#dropOldest()) count++;
     if (count > 0) this.#context.dropped({ cause: "its queue is full, so it drops the oldest", remedy: REMEDY }, count);
     return true;
+  }
+
+  #admitToMemory(message: MqttMessage, wasAsked: boolean): boolean {
+    const { discardsOld } = this.#context.settings;
+    if ((wasAsked && !discardsOld) || !this.#lacksMemoryFor(message)) return true;
+    if (!discardsOld || this.#dropOldest()) {
+      this.#context.dropped({ cause: "the server has no memory for a longer queue", remedy: MEMORY_REMEDY });
+    }
+    return discardsOld;
   }
 
   missed(cause: string): void {

@@ -16,16 +16,16 @@ const LINE_FEED = 10;
 
 export class OmittedChannels implements Omissions {
   readonly #recorder: Recorder;
-  readonly #memory: MemoryBudget | undefined;
+  readonly #memory: MemoryBudget;
   readonly #names = new Set<string>();
 
-  constructor(recorder: Recorder, memory: MemoryBudget | undefined) {
+  constructor(recorder: Recorder, memory: MemoryBudget) {
     this.#recorder = recorder;
     this.#memory = memory;
   }
 
   oversizedIn(snapshot: Uint8Array): string | undefined {
-    const allowed = OVERSIZE * (this.#memory?.capacity ?? Infinity);
+    const allowed = OVERSIZE * this.#memory.capacity;
     if (snapshot.length * BYTES_PER_BYTE < allowed) return undefined;
     const sizes = decodeSnapshot(snapshot).channels.map((each) => ({ name: each.name, bytes: memoryOf(each) }));
     if (sizes.reduce((sum, { bytes }) => sum + bytes, 0) <= allowed) return undefined;
