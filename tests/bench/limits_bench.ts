@@ -3,15 +3,17 @@
  * servers are killed and started again, a node catches up from a snapshot, and a removal must make room. A run fails if the
  * kernel kills a process. Needs Linux and root. `STREAMING_SERVER` names another program, such as a binary.
  *
- *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [<burst> ...] [together] [lowered]
+ *     deno task bench limits [64] [128] [cluster] [plain] [tls] [<item> ...] [<burst> ...] [together] [lowered] [all]
  *         [estimates | shrunk]
  *
- * Without a word of a kind, all of that kind run. In a burst, many clients act at once, and all must be served. `estimates`
+ * Without a word of a kind, all of that kind run. In a burst, many clients act at once, and all must be served. `all` has
+ * all kinds of burst at once, from 128 MB on. `estimates`
  * compares the budget's figures with the growth of the process, which takes two idle periods per item. `shrunk` starts a
  * standalone server on what it has stored with three times the memory, and deletes the streams.
  */
 import { MEMORY_OF } from "../../src/streaming/mod.ts";
 import { MB, sleep } from "./growth/usage.ts";
+import { allBursts } from "./limits/all_bursts.ts";
 import { BURSTS } from "./limits/bursts.ts";
 import { deleteChannel, type Item, ITEMS, keyOf } from "./limits/items.ts";
 import { type Deployment, PATIENCE, Site } from "./limits/site.ts";
@@ -177,11 +179,12 @@ for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
   for (const transport of chosen(["plain", "tls"])) {
     const [nodes, megabytes] = SIZES[size];
     const deployment: Deployment = { nodes, megabytes, isSecure: transport === "tls" };
-    const others = isEstimating ? [] : ["together", "lowered", ...Object.keys(BURSTS)];
+    const others = isEstimating ? [] : ["together", "lowered", ...Object.keys(BURSTS), "all"];
     for (const name of chosen([...ITEMS.map(({ name }) => name), ...others])) {
       const [items, burst] = [ITEMS.filter((item) => [item.name, "together"].includes(name)), BURSTS[name]];
       if (isShrinking && (nodes > 1 || !items.some(({ isStored }) => isStored))) continue;
-      const site = new Site(deployment);
+      if (name === "all" && megabytes < 128) continue;
+      const site = new Site({ ...deployment, hasAccounts: name === "all" });
       const measure = isEstimating
         ? estimateOf
         : isShrinking
@@ -189,7 +192,7 @@ for (const size of chosen(Object.keys(SIZES) as (keyof typeof SIZES)[])) {
         : name === "lowered"
         ? afterLowering
         : capacityOf;
-      const run = burst === undefined ? measure(site, items) : served(site, burst);
+      const run = name === "all" ? allBursts(site) : burst === undefined ? measure(site, items) : served(site, burst);
       run.catch(() => {});
       const result = await Promise.race([run, site.failed]).catch(async (error) => {
         hasFailed = true;

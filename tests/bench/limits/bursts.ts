@@ -6,7 +6,7 @@ import type { Site } from "./site.ts";
 
 const MESSAGES = 500, PAYLOAD = "x".repeat(100), TIMEOUT = { timeout: 60_000 };
 
-function range(length: number): number[] {
+export function range(length: number): number[] {
   return Array.from({ length }, (_, i) => i);
 }
 
@@ -29,7 +29,7 @@ async function fillStream(site: Site): Promise<void> {
 }
 
 /** An MQTT 3.1.1 client that acknowledges what it receives. */
-class Device {
+export class Device {
   readonly #socket: Deno.Conn;
   readonly #counts = new Map<Packet["cmd"], number>();
   readonly #parser = parser();
@@ -58,9 +58,9 @@ class Device {
   }
 }
 
-const SUBSCRIBE: Packet = { cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "state/#", qos: 1 }] };
+export const SUBSCRIBE: Packet = { cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "state/#", qos: 1 }] };
 
-function connectOf(i: number): Packet {
+export function connectOf(i: number): Packet {
   return { cmd: "connect", clientId: `device-${i}`, clean: false, keepalive: 0 };
 }
 

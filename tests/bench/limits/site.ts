@@ -1,5 +1,6 @@
 /** Servers under a memory limit that the kernel enforces, and raw connections to them. */
-import { connect, type NatsConnection } from "@nats-io/transport-node";
+import { connect, type NatsConnection, wsconnect } from "@nats-io/transport-node";
+import { WebSocket as NodeWebSocket } from "../../../src/system/network/web_socket_driver.ts";
 import { authority, certificatePath } from "../../support/certificates.ts";
 import { freePorts } from "../../support/ports.ts";
 import { limited, removeGroupOf } from "../../support/processes/control_group.ts";
@@ -11,10 +12,13 @@ export interface Deployment {
   readonly nodes: 1 | 3;
   readonly megabytes: number;
   readonly isSecure: boolean;
+  /** Whether it has the {@link ACCOUNTS} and a WebSocket port. A client without a login is in the first account. */
+  readonly hasAccounts?: boolean;
 }
 
 export const PATIENCE = 180_000;
-const [CLIENT, MQTT, MONITOR, ROUTE, PORTS] = [0, 1, 2, 3, 4];
+export const ACCOUNTS = ["a", "b", "c"] as const;
+const [CLIENT, MQTT, MONITOR, ROUTE, WEB_SOCKET, PORTS] = [0, 1, 2, 3, 4, 5];
 
 export class Site {
   /** The most anonymous memory of any process, in MB. */
@@ -68,9 +72,19 @@ export class Site {
   }
 
   /** The connection ends with its server. */
-  client(node: number): Promise<NatsConnection> {
+  client(node: number, account?: string): Promise<NatsConnection> {
     const tls = this.deployment.isSecure ? { ca: authority } : null;
-    return connect({ servers: `localhost:${this.#port(node, CLIENT)}`, reconnect: false, noAsyncTraces: true, tls });
+    const login = account === undefined ? {} : { user: account, pass: account };
+    const servers = `localhost:${this.#port(node, CLIENT)}`;
+    return connect({ servers, reconnect: false, noAsyncTraces: true, tls, ...login });
+  }
+
+  webSocketClient(node: number): Promise<NatsConnection> {
+    const encrypted = this.deployment.isSecure;
+    const url = `${encrypted ? "wss" : "ws"}://localhost:${this.#port(node, WEB_SOCKET)}`;
+    const wsFactory = () =>
+      Promise.resolve({ socket: new NodeWebSocket(url, { ca: authority }) as unknown as WebSocket, encrypted });
+    return wsconnect({ servers: url, reconnect: false, noAsyncTraces: true, wsFactory });
   }
 
   async kill(node?: number): Promise<void> {
@@ -133,20 +147,28 @@ export class Site {
   }
 
   #configOf(node: number): string {
-    const { nodes, isSecure } = this.deployment;
+    const { nodes, isSecure, hasAccounts = false } = this.deployment;
     const address = (kind: number, of = node) => `127.0.0.1:${this.#port(of, kind)}`;
     const files = `cert_file: "${certificatePath("server.pem")}", key_file: "${certificatePath("server.key")}"`;
     const tls = isSecure ? `tls { ${files}, timeout: 30 }` : "";
     const others = [0, 1, 2].filter((each) => each !== node);
     const cluster = `cluster { node_id: n${node}, peers: [${others.map((each) => `n${each}`)}] }`;
     const routes = others.map((each) => `"nats://${nodes > 1 ? address(ROUTE, each) : ""}"`);
+    const users = ACCOUNTS.map((name) =>
+      `${name} { jetstream: enabled, users: [{ user: ${name}, password: ${name} }] }`
+    );
+    const accounts = `accounts { ${users} }, no_auth_user: a
+      websocket { listen: "${address(WEB_SOCKET)}", ${tls || "no_tls: true"} }`;
     return `server_name: n${node}, listen: "${address(CLIENT)}", http: "${address(MONITOR)}", ping_interval: "1h"
       ${tls}
+      ${hasAccounts ? accounts : ""}
       jetstream { store_dir: "data-${node}" }
       mqtt { listen: "${address(MQTT)}", max_sessions: 10000000, max_retained_messages: 10000000
         ${tls} }
       ${nodes === 1 ? "" : `cluster { name: site, listen: "${address(ROUTE)}", routes: [${routes}] }`}
-      streaming { store_limits { max_channels: 0 }, ${nodes === 1 ? "" : cluster} }`;
+      streaming { ${hasAccounts ? "user: a, password: a," : ""} store_limits { max_channels: 0 }, ${
+      nodes === 1 ? "" : cluster
+    } }`;
   }
 }
 
