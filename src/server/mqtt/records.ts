@@ -72,6 +72,8 @@ export interface SessionRecord {
 export interface BridgeRecord {
   /** The filters that the bridge's session at the remote may have. */
   readonly filters: readonly string[];
+  /** Whether a remote has ever accepted it. */
+  readonly hasConnected?: boolean;
 }
 
 /** A message of a stream that a bridge has copied into its queue. The times are decimal, and identify both. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Finding } from "../../../src/protocol/monitoring/diagnosis.ts";
 import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { type MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
+import { MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
 import { answerPings, bridgeTo, ScriptedRemote } from "../../support/mqtt/scripted_remote.ts";
 import { admin } from "../operations/edge_site.ts";
 
@@ -164,7 +164,7 @@ siteTest(
     await door.subscribe("c/#", 2);
     await publishAll(site, "s/a 1");
     const remote = await ScriptedRemote.listen(site);
-    const first = await remote.accept();
+    const first = await remote.accept({ sessionPresent: false });
     await first.next("publish");
     first.send({ cmd: "publish", topic: "gw/c/a", payload: "old", qos: 2, messageId: 9 });
     await first.next("pubrec");
@@ -175,7 +175,7 @@ siteTest(
     second.send({ cmd: "publish", topic: "gw/c/a", payload: "new", qos: 2, messageId: 9, dup: true });
     await second.next("pubrec");
     assert.deepEqual(await door.drain(), ["c/a old", "c/a new"]);
-    assert.equal(site.leader!.log.count(/the remote has no session/), 1);
+    assert.equal(site.leader!.log.count(/the remote has lost its session/), 1);
   },
 );
 
@@ -226,6 +226,18 @@ siteTest("no bytes of a remote stop the broker", both, async (site) => {
   }
   assert.equal(site.leader!.log.count(/recovering account/), 0);
   assert.equal(await site.leader!.metric("nss_bridge_backlog_messages"), 40);
+});
+
+siteTest("a leader that is deposed while it dials sends nothing", { ...out, nodes: 3 }, async (site) => {
+  await publishAll(site, "s/a 1");
+  const remote = await ScriptedRemote.listen(site);
+  const wire = new MqttWire((await remote.listener.accept())!);
+  await wire.next("connect");
+  site.isolate(site.leader!);
+  wire.send({ cmd: "connack", sessionPresent: true, reasonCode: 0 });
+  await wire.ended;
+  assert.deepEqual(wire.inbox, []);
+  assert.equal(textOf(await (await remote.accept()).receive()), "gw/s/a 1");
 });
 
 const small = { mqtt: bridgeTo(`${OUT}, max_bytes: 1KB, discard: old`) };

@@ -149,13 +149,19 @@ export class Bridge {
   }
 
   #connected({ version, qos, isPresent }: Terms): void {
-    const { parts, session: { queue } } = this.#context;
+    const { parts, sessions, session: { queue, record } } = this.#context;
     const terms = `MQTT ${version === 5 ? "5" : "3.1.1"} and QoS ${qos}`;
     parts.notice(`${this.#label} is connected to ${this.#remote} with ${terms}; ${queue.count} messages are queued`);
+    if (record.bridge?.hasConnected !== true) {
+      return parts.schedule(() => {
+        if (this.#isClosed || record.bridge === undefined || !parts.log.isWritable) return;
+        sessions.saveBridge(record.clientId, { ...record.bridge, hasConnected: true });
+      });
+    }
     if (isPresent) return;
-    parts.notice(
-      `${this.#label}: the remote has no session for it, because it is new or has lost it. ` +
-        "The bridge subscribes, and sends what is unacknowledged. Earlier messages for this host are lost",
+    this.#context.warn(
+      "the remote has lost its session, with the messages that waited there for this host. " +
+        "The bridge subscribes again, and repeats what is unacknowledged",
     );
   }
 

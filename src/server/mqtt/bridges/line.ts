@@ -138,7 +138,7 @@ export class Line implements WireOwner {
   }
 
   received(packet: ServerPacket): Awaitable<void> {
-    if (packet.type === PacketType.connack && this.terms === undefined) return this.#accepted(packet);
+    if (packet.type === PacketType.connack && this.terms === undefined) return this.#answered(packet);
     if (packet.type === PacketType.disconnect) return this.#disconnected(packet);
     const [sender, receiver] = [this.#sender, this.#receiver];
     if (packet.type === PacketType.connack || sender === undefined || receiver === undefined) {
@@ -173,11 +173,21 @@ export class Line implements WireOwner {
     });
   }
 
-  #accepted(connack: Connack): void {
-    const { settings, parts, sessions, session, warn } = this.#context;
+  /**
+   * A deposed leader would repeat what its successor has completed. If this server still leads after the CONNACK, a
+   * successor's CONNECT comes later, and ends this connection.
+   */
+  async #answered(connack: Connack): Promise<void> {
+    const { settings, parts: { log } } = this.#context;
     const refusal = refusalOf(connack, settings, this.#version);
     if (isFailure(connack.reason)) this.#state.isSubscribed = this.#wasSubscribed;
     if (refusal !== undefined) return this.close(refusal);
+    await new Promise<void>((resolve) => log.afterQuorum(resolve, this));
+    if (!this.#wire.isClosed) this.#accepted(connack);
+  }
+
+  #accepted(connack: Connack): void {
+    const { settings, parts, sessions, session, warn } = this.#context;
     const terms = this.terms = termsOf(connack, settings, this.#version);
     this.#wire.keepAlive = connack.keepAlive ? 1_000 * connack.keepAlive : settings.keepAlive;
     this.#onAccepted(terms);
@@ -236,7 +246,7 @@ export class Line implements WireOwner {
     parts.schedule(() => {
       const isStale = session.record.bridge?.filters.length !== filters.length;
       if (isStale && parts.log.isWritable && !this.#wire.isClosed) {
-        sessions.saveBridge(session.record.clientId, { filters });
+        sessions.saveBridge(session.record.clientId, { ...session.record.bridge, filters });
       }
     });
   }

@@ -24,7 +24,9 @@ export function sessionFor({ parts, sessions }: BridgeBroker, settings: BridgeSe
   ];
   const isRecorded = remoteFilters.length === present?.record.bridge?.filters.length;
   if ((!isRecorded || missing.length > 0) && !log.hasHeadroom) return undefined;
-  const session = isRecorded ? present : sessions.saveBridge(clientId, { filters: remoteFilters });
+  const session = isRecorded
+    ? present
+    : sessions.saveBridge(clientId, { ...present?.record.bridge, filters: remoteFilters });
   for (const filter of missing) {
     const earlier = session.subscriptions.get(filter);
     const allRetained = retained.count === 0 ? undefined : { unconfirmed: 0, unqueued: 0, end: log.next };
