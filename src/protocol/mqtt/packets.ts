@@ -74,7 +74,7 @@ export interface ConnectPacket {
   /** A broker that connects as a client. Its subscriptions have No Local and Retain As Published. */
   readonly isBridge: boolean;
   /** A bridge of this server's kind, which repeats a refused message. No later one may overtake that. */
-  readonly keepsOrder?: true;
+  readonly keepsOrder?: true | undefined;
   readonly clientId: string;
   readonly cleanStart: boolean;
   /** In seconds, like all intervals. */

@@ -1,7 +1,7 @@
 /** A bridge between two of these servers: what it queues, its limits, its streams, and reloads. */
 import assert from "node:assert/strict";
 import type { Finding } from "../../../src/protocol/monitoring/diagnosis.ts";
-import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import { type MqttSite, type SiteNode, type SiteOptions, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { type MqttWire, PERSISTENT, textOf } from "../../support/mqtt/mqtt_wire.ts";
 import { bridgeTo } from "../../support/mqtt/scripted_remote.ts";
 import { MemoryFiles } from "../../support/virtual/memory_files.ts";
@@ -11,13 +11,13 @@ const OUT = 'prefix: "gw/", out: "s/#"';
 const to = (settings: string, host = "10.1.0.2") => ({ mqtt: bridgeTo(settings, `mqtt://${host}`) });
 
 /** Starts the hub with a reader of everything. The bridge cannot reach it before the reader has subscribed. */
-async function startHub(site: MqttSite): Promise<{ hub: SiteNode; reader: MqttWire }> {
+async function startHub(site: MqttSite, options: SiteOptions = {}): Promise<{ hub: SiteNode; reader: MqttWire }> {
   site.cut.add("a>hub");
-  const hub = await site.startApart("hub");
+  const hub = await site.startApart("hub", options);
   const reader = await hub.connect("reader", PERSISTENT);
   await reader.subscribe("#", 2, { rap: true });
   site.cut.clear();
-  await site.until(async () => await site.leader!.metric("nss_bridge_connected") === 1);
+  await site.until(() => site.leader!.log.count(/is connected to/) > 0);
   return { hub, reader };
 }
 
@@ -144,6 +144,22 @@ siteTest("retained state larger than the queue crosses whole", {}, async (site) 
   for (const [i, text] of hundred.entries()) await device.publish(`s/${i}`, text, 1, { retain: true });
   await site.leader!.reload(to(`${OUT}, max_bytes: 4KB, discard: old`));
   assert.equal((await drained(site, (await startHub(site)).reader)).length, 100);
+});
+
+siteTest("nothing overtakes a message that the hub's permissions deny", to(OUT), async (site) => {
+  const device = await site.connect("device");
+  for (const topic of ["s/a", "s/secret", "s/b"]) await device.publish(topic, "x");
+  const users = (denied: string) => ({
+    config: `no_auth_user: r
+    authorization { users: [{ user: r, password: r }, { user: gw, password: s3cret, permissions { publish { deny: "${denied}" } } }] }`,
+  });
+  const { hub, reader } = await startHub(site, users("gw.s.secret"));
+  await site.sleep(20_000);
+  assert.deepEqual(await reader.drain(), ["gw/s/a x"]);
+  assert.match((await findings(site)).map(({ cause }) => cause).join(), /"gw\/s\/secret" blocks.*not authorized/);
+  Object.assign(hub.group!.options, users("other"));
+  await hub.reload({});
+  assert.deepEqual(await drained(site, reader), ["gw/s/secret x", "gw/s/b x"]);
 });
 
 siteTest("a work queue keeps a message until the remote has accepted it", to("streams: Q"), async (site) => {

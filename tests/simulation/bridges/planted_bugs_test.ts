@@ -19,7 +19,7 @@ const BUGS: readonly PlantedBug[] = [
   {
     bug: "acknowledges an incoming message that it has refused",
     seed: 1,
-    caughtBy: ["delivered as promised"],
+    caughtBy: ["delivered as promised", "recovery"],
     plant: () =>
       replace(Receiver.prototype, "replied", (original) =>
         function (this: Receiver, reply) {

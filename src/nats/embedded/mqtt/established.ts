@@ -22,7 +22,7 @@ export interface Established {
   };
   readonly terms: Pick<
     ConnectPacket,
-    "version" | "isBridge" | "maxPacketSize" | "topicAliasMaximum" | "takesReasonStrings"
+    "version" | "isBridge" | "keepsOrder" | "maxPacketSize" | "topicAliasMaximum" | "takesReasonStrings"
   >;
   readonly requests: BrokerRequests;
   readonly port: {

@@ -182,7 +182,14 @@ export class MqttClient extends MqttTransport implements RequestOwner {
       takesRefusals: version === 5 && packet.keepsOrder !== true,
       isBridge: packet.keepsOrder,
     });
-    const terms = { version, isBridge, maxPacketSize, topicAliasMaximum, takesReasonStrings };
+    const terms = {
+      version,
+      isBridge,
+      keepsOrder: packet.keepsOrder,
+      maxPacketSize,
+      topicAliasMaximum,
+      takesReasonStrings,
+    };
     const shared = { client: this, terms, requests, port };
     const [publishes, deliveries, filters] = [new Publishes(shared), new Deliveries(shared), new Filters(shared)];
     this.#handlers = { requests, publishes, deliveries, filters };

@@ -24,6 +24,8 @@ export class Publishes {
   #unacknowledged: Set<number> | undefined;
   /** The identifiers whose PUBREC was a refusal. Some clients release them anyway, and report the result of PUBCOMP. */
   #refused: Set<number> | undefined;
+  /** The connection closes after the earlier acks, and no later message may overtake the refused one. */
+  #hasRefusedBridge = false;
 
   constructor(shared: Established) {
     this.#shared = shared;
@@ -32,6 +34,7 @@ export class Publishes {
   publish(packet: PublishPacket): void {
     const { client, requests, terms: { version }, port } = this.#shared;
     const { id, qos } = packet;
+    if (this.#hasRefusedBridge) return;
     const name = this.#nameOf(packet);
     if ("reason" in name) return client.disconnect(name);
     if (qos === 2 && port.options.rejectsQos2) return client.disconnect(NO_QOS_2);
@@ -70,6 +73,10 @@ export class Publishes {
   #refuse({ qos, id }: PublishPacket, refusal: Refusal): void {
     const { client, requests } = this.#shared;
     const { reason } = refusal;
+    if (qos > 0 && this.#shared.terms.keepsOrder === true) {
+      this.#hasRefusedBridge = true;
+      return requests.request({ kind: "barrier" }, () => client.disconnect(refusal));
+    }
     // Before MQTT 5 a denied message gets a plain ack, as on Mosquitto. The client would otherwise repeat it forever.
     const staysOpen = qos === 0 ? ACK_REASONS.has(reason) : reason === Reason.notAuthorized || this.#canTell(reason);
     if (!staysOpen) return client.disconnect(refusal);
