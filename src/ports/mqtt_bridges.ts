@@ -47,6 +47,8 @@ export interface BridgeStatus {
   readonly maxBytes: number;
   readonly discardsOld: boolean;
   readonly isFull: boolean;
+  /** Whether the memory, and not `max_bytes`, is why it is full. */
+  readonly lacksMemory?: boolean;
   /** The age of the oldest message that waits; 0 without one. */
   readonly oldestAge: Millis;
   /** These count since this server started, while it led. */

@@ -240,7 +240,9 @@ export class StreamingServer {
 
   async #stop(): Promise<void> {
     const { mqtt } = this;
-    if (this.#deps.settings.clustered && mqtt !== undefined) await mqtt.whileIdle(async () => mqtt.follow());
+    // No client's disconnect commits what a bridge has deferred for NATS publishers.
+    const mustSettle = this.#deps.settings.clustered || (mqtt?.status.bridges.length ?? 0) > 0;
+    if (mustSettle && mqtt !== undefined) await mqtt.whileIdle(async () => mqtt.follow());
     else mqtt?.follow();
     this.publisher.flush();
     // An ack that is not committed costs a redelivery. In a cluster the next leader has received it too.

@@ -183,10 +183,10 @@ groups:
         annotations:
           summary: "Bridge {{ $labels.bridge }} of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
       - alert: StreamingBridgeQueueFull
-        expr: nss_bridge_queued_bytes / nss_bridge_max_bytes > 0.9
+        expr: nss_bridge_queued_bytes / nss_bridge_max_bytes > 0.9 or nss_bridge_queue_full == 1
         labels: { severity: critical }
         annotations:
-          summary: "The queue of bridge {{ $labels.bridge }} of {{ $labels.instance }} is almost full: connect it, or raise max_bytes"
+          summary: "The queue of bridge {{ $labels.bridge }} of {{ $labels.instance }} is full or almost full: doctor names the limit"
       - alert: StreamingBridgeDropsMessages
         expr: nss_problem{code="bridge_dropping"} > 0
         labels: { severity: critical }

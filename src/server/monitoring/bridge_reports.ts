@@ -30,10 +30,13 @@ export function diagnoseBridge(bridge: BridgeStatus): Finding[] {
   }
   if (maxBytes > 0 && (bridge.isFull || queuedBytes >= NEAR * maxBytes)) {
     const effect = bridge.discardsOld ? "it drops its oldest messages" : "its publishers are refused";
+    const [limit, key] = bridge.lacksMemory === true
+      ? ["the memory limit", "the memory limit and restart"]
+      : ["max_bytes", 'its "max_bytes" and reload'];
     add(
       bridge.isFull ? "queue_full" : "limit_near",
-      `Its queue holds ${formatBytes(queuedBytes)} of ${formatBytes(maxBytes)}. At max_bytes, ${effect}.`,
-      'Let the bridge send its backlog, or raise its "max_bytes" and reload.',
+      `Its queue holds ${formatBytes(queuedBytes)} of ${formatBytes(maxBytes)}. At ${limit}, ${effect}.`,
+      `Let the bridge send its backlog, or raise ${key}.`,
     );
   }
   return findings;
@@ -57,6 +60,7 @@ export function bridgeMetrics(bridges: readonly BridgeStatus[], address: string)
     ["nss_bridge_oldest_seconds", "gauge", "The age of the oldest of them", (b) => Math.floor(b.oldestAge / 1_000)],
     ["nss_bridge_queued_bytes", "gauge", "The size of its queue", (b) => b.queuedBytes],
     ["nss_bridge_max_bytes", "gauge", "The limit of its queue", (b) => b.maxBytes || undefined],
+    ["nss_bridge_queue_full", "gauge", "1 while its queue is full", ifConfigured((b) => +b.isFull)],
     ["nss_bridge_sent_total", "counter", "Messages that the remote has accepted", ifConfigured((b) => b.sent)],
     ["nss_bridge_received_total", "counter", "Messages taken from the remote", ifConfigured((b) => b.received)],
     ["nss_bridge_dropped_total", "counter", "Messages that it has dropped", ifConfigured((b) => b.dropped)],

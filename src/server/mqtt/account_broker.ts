@@ -15,7 +15,7 @@ import { Accepted } from "./accepted.ts";
 import type { AccountParts } from "./account_parts.ts";
 import { awaitEarlierCommits, openStream } from "./broker_stream.ts";
 import { loadBridges } from "./bridge_loader.ts";
-import type { Bridges } from "./bridges/bridges.ts";
+import type { Bridges } from "./bridges/mod.ts";
 import { Captures } from "./captures.ts";
 import type { AccountDependencies } from "./dependencies.ts";
 import { fullQueuesOf } from "./full_queues.ts";

@@ -149,14 +149,18 @@ export class RetainedFeed {
     return isFull ? 0 : pacedBytes - this.#castBytes;
   }
 
+  get #maxBytes(): number {
+    return this.#session.limit?.maxBytes ?? this.#parts.host.limits.maxQueuedBytes;
+  }
+
   /** The other half of each limit is left for new messages. */
   #queueRoom({ qos }: Subscription): [count: number, bytes: number] {
-    const { maxQueuedMessages, maxQueuedBytes } = this.#parts.host.limits;
+    const { maxQueuedMessages } = this.#parts.host.limits;
     const { count, bytes } = this.#session.queue;
     if (qos === 0) return [Infinity, Infinity];
     const { deliveries, subscriptions } = this.#parts;
     const most = Math.min(maxQueuedMessages / 2, QUEUED_AHEAD + deliveries.window / (subscriptions.count + 1));
-    return [most - count, Math.min(QUEUED_BYTES, maxQueuedBytes / 2) - bytes];
+    return [most - count, Math.min(QUEUED_BYTES, this.#maxBytes / 2) - bytes];
   }
 
   async #read(subscription: Subscription, { end }: Owed, progress: Progress): Promise<Chunk> {
@@ -187,9 +191,9 @@ export class RetainedFeed {
 
   /** A message that a limit keeps out of the queue is sent with QoS 0. */
   #isQueued(subscription: Subscription, message: MqttMessage): boolean {
-    const { router, host: { limits } } = this.#parts;
+    const { router } = this.#parts;
     const recipient = recipientOf(subscription, message);
-    return recipient.qos > 0 && this.#session.queue.bytes + sizeOf(message) <= limits.maxQueuedBytes &&
+    return recipient.qos > 0 && this.#session.queue.bytes + sizeOf(message) <= this.#maxBytes &&
       router.refusalOf({ ...message, retain: false }, [recipient]) === undefined &&
       admitsEntry(this.#parts.memory, this.#session.queue, message);
   }

@@ -105,6 +105,7 @@ export interface Will extends WillRecord {
 
 /** Replaces the limits of a session's queue. */
 export interface QueueLimit {
+  readonly maxBytes: number;
   /** Returns why the message's publisher must be refused. */
   refusalOf(message: MqttMessage): string | undefined;
   /** Makes space for the message, or counts it as lost and returns `false`. `wasAsked`: {@link refusalOf} came first. */

@@ -54,6 +54,20 @@ siteTest("everything in `out` is queued, and survives a power loss after a secon
   assert.deepEqual(await drained(site, reader), ["gw/s/qos0 1", "gw/s/nats 2", "gw/s/will 3", "gw/s/qos0 4"]);
 });
 
+siteTest("an orderly stop commits what is deferred", to(OUT), async (site) => {
+  const node = site.leader!;
+  await site.sleep(1_000);
+  await (await site.connect("device")).publish("s/a", "1", 0);
+  await site.sleep(10);
+  await node.stop();
+  await node.restart();
+  await site.sleep(1_000);
+  await (await node.nats()).publish("s.a", "2");
+  await node.stop();
+  await node.restart();
+  assert.deepEqual(await drained(site, (await startHub(site)).reader), ["gw/s/a 1", "gw/s/a 2"]);
+});
+
 for (const topic of ["s/a", "queued"]) {
   siteTest(`a backlog on ${topic} drains from the disk that it has filled`, to(`${OUT}, streams: Q`), async (site) => {
     const node = site.leader!;
@@ -122,7 +136,9 @@ siteTest(
       "bridge_dropping",
       "queue_full",
     ]);
+    assert.equal(await site.leader!.metric("nss_bridge_queue_full"), 1);
     assert.deepEqual(await drained(site, (await startHub(site)).reader), accepted);
+    assert.equal(await site.leader!.metric("nss_bridge_queue_full"), 0);
   },
 );
 
@@ -142,7 +158,8 @@ siteTest(
 siteTest("retained state larger than the queue crosses whole", {}, async (site) => {
   const device = await site.connect("device");
   for (const [i, text] of hundred.entries()) await device.publish(`s/${i}`, text, 1, { retain: true });
-  await site.leader!.reload(to(`${OUT}, max_bytes: 4KB, discard: old`));
+  await site.leader!.reload(to(`${OUT}, max_bytes: 4KB, discard: old, max_inflight: 1`));
+  await site.sleep(1_000);
   assert.equal((await drained(site, (await startHub(site)).reader)).length, 100);
 });
 

@@ -74,6 +74,7 @@ export class Bridge {
       backlog: this.#feeds.reduce((sum, { waiting }) => sum + waiting, queue.count),
       queuedBytes: queue.bytes,
       isFull: this.#limit.isFull,
+      lacksMemory: queue.lacksMemory,
       oldestAge: Math.max(this.#backlog.oldestAge, ...this.#feeds.map(({ oldestAge }) => oldestAge)),
       recentDrop: lastDrop !== undefined && parts.clock.now() - lastDrop.at < DROP_REPORT_TIME ? lastDrop : undefined,
     };

@@ -20,9 +20,13 @@ export class BridgeLimit implements QueueLimit {
     this.#context = context;
   }
 
+  get maxBytes(): number {
+    return this.#context.settings.maxBytes;
+  }
+
   get isFull(): boolean {
     const { session: { queue }, settings: { maxBytes } } = this.#context;
-    return queue.lacksMemory || (queue.count > 0 && queue.bytes + this.#wanted > maxBytes);
+    return queue.count > 0 && (queue.lacksMemory || queue.bytes + this.#wanted > maxBytes);
   }
 
   /** An empty queue takes any message. */
