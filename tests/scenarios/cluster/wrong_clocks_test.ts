@@ -511,6 +511,29 @@ for (const [error, isCorrected] of [[0, false], [DAY, false], [-DAY, false], [-D
   });
 }
 
+siteTest(
+  "a key that reaches a mirror after a short outage of the link expires on time",
+  { config: HUB },
+  async (site) => {
+    const [hub, edge] = [site.leader!, await startEdge(site)];
+    const config = { max_age: NANOS, max_msgs_per_subject: 1 };
+    await ask(edge, "$JS.API.STREAM.CREATE.KEYS", { name: "KEYS", subjects: ["keys.*"], ...config });
+    const mirror = { name: "KEYS", external: { api: "$JS.shop.API" } };
+    await ask(hub, "$JS.API.STREAM.CREATE.COPY", { name: "COPY", mirror, ...config });
+    await publish(edge, "keys.first");
+    await site.until(async () => await countOf(site, "COPY") === 1);
+    site.cut.add("a>shop").add("shop>a");
+    site.net.break((from, to) => from !== "client" && to !== "client");
+    await publish(edge, "keys.late");
+    const start = site.clock.now();
+    await site.sleep(7_000);
+    site.cut.clear();
+    await site.until(async () => await countOf(site, "COPY") === 2);
+    await site.until(async () => await countOf(site, "COPY") === 0);
+    assert.ok(Math.abs(site.clock.now() - start - LIFETIME * 1_000) < 2_000, `${site.clock.now() - start} ms`);
+  },
+);
+
 siteTest("a node that restarts long after the last record loses no running time", { nodes: 3 }, async (site) => {
   await begin(site);
   await reboot(site, -DAY);

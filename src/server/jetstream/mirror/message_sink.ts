@@ -18,6 +18,8 @@ export interface MessageSink {
   /** What is durably stored. */
   readonly progress: CopyProgress;
   readonly isMirror: boolean;
+  /** Whether its messages can expire. */
+  readonly hasLifetimes?: boolean;
   /** Returns the copies of these origin sequences that the stream still has; `undefined` if it cannot be read now. */
   findCopies(sequences: readonly Sequence[]): Promise<StoredCopies | undefined>;
   /** Tries to set the position of a source to 0, durably. No message may be waiting. */

@@ -118,7 +118,7 @@ export class MirrorReader {
     if (this.#timer !== undefined) this.#startAfter(0);
     this.#api.client.probeNow();
     // A further link may lead to a second server with the origin's domain, which must not end a session that works.
-    if (isSole) this.#session?.probe();
+    if (isSole) this.#session?.linkReturned();
   }
 
   async #connect(): Promise<void> {

@@ -18,7 +18,7 @@ import { assert, required } from "../../../protocol/assert.ts";
 import { decodeText } from "../../../protocol/bytes/text.ts";
 import type { ApiError, StreamSource } from "../../../protocol/jetstream/mod.ts";
 import { shellWord } from "../../../protocol/shell_word.ts";
-import type { Millis, Sequence } from "../../../protocol/units.ts";
+import { type Millis, millisFromNanos, type Nanos, type Sequence } from "../../../protocol/units.ts";
 import { type CopyProgress, microsFromNanos } from "../../../streaming/mod.ts";
 import { verdictOfMessages } from "./copy_evidence.ts";
 import type { MessageSink, OriginMessage } from "./message_sink.ts";
@@ -40,6 +40,10 @@ import { decideDelivery, decideRepeats, decideStatus, nextSequence, type Session
 import { PUBLISH } from "../../../protocol/provenance.ts";
 
 const SILENCE_MAX: Millis = 3 * HEARTBEAT;
+/** The bus reports a link that has returned within this time after its first message. */
+const LINK_NOTICE: Millis = 250;
+/** A message that is this old, and follows a pause of this length, may have waited for a link. */
+const OUTAGE_MIN: Millis = 1_000;
 const SILENT = failure(`timeout: no heartbeat from the origin for ${SILENCE_MAX / 1_000} s`);
 const NO_FLOW_CONTROL = failure("flow control replies do not reach the origin: import or allow $JS.FC.>");
 const UNREADABLE = failure("the copies of the origin's repeated messages cannot be read");
@@ -106,6 +110,8 @@ export class MirrorSession {
   #cancelWatch: Cancel;
   /** What has arrived in the phase `checking`. */
   readonly #held: Event[] = [];
+  /** What has arrived just after a pause, while {@link linkReturned} may still end the session. */
+  #early: { readonly events: Event[]; readonly cancel: Cancel } | undefined;
   #doubled: DoubledDeliveries | undefined;
 
   constructor(deps: SessionDependencies, { consumer, inbox }: Connection, progress: CopyProgress, isVerified: boolean) {
@@ -133,14 +139,41 @@ export class MirrorSession {
     this.#state.phase = "closed";
     this.#cancelWatch();
     this.#cancelProbe?.();
+    this.#early?.cancel();
     this.#endStall();
     this.#subscription.unsubscribe();
+  }
+
+  /** The origin tells the ages of what it has stored during the outage only to a new session. */
+  linkReturned(): void {
+    if (this.#needsAges) this.#deps.reconnect();
+    else this.probe();
   }
 
   /** Finds out whether the consumer still delivers, without waiting for a heartbeat. */
   probe(error?: ApiError): void {
     const { api, reconnect } = this.#deps;
     this.#cancelProbe ??= api.client.whenDrained(() => reconnect(error));
+  }
+
+  get #needsAges(): boolean {
+    return this.#stampClocks !== undefined && this.#deps.sink.hasLifetimes === true;
+  }
+
+  /** A wrong clock only causes a needless wait. */
+  #isLate(time: Nanos): boolean {
+    return Math.abs(millisFromNanos(this.#deps.clock.wall() - time)) > OUTAGE_MIN;
+  }
+
+  #awaitLinkNotice(): void {
+    if (this.#early !== undefined) return;
+    const { clock } = this.#deps;
+    const events: Event[] = [];
+    const cancel = clock.wakeAt(clock.now() + LINK_NOTICE, () => {
+      this.#early = undefined;
+      for (const event of events) this.#handle(event);
+    });
+    this.#early = { events, cancel };
   }
 
   get #isClosed(): boolean {
@@ -160,6 +193,7 @@ export class MirrorSession {
     const { buffer, subjectStart, subjectEnd, replyStart, replyEnd, headersStart, payloadStart, payloadEnd } = message;
     const { clock, status, reconnect, api: { client } } = this.#deps;
     if (this.#isClosed) return;
+    const pause = clock.now() - (status.heardAt ?? 0);
     status.heardAt = clock.now();
     if (this.#cancelProbe !== undefined) {
       this.#cancelProbe();
@@ -179,6 +213,8 @@ export class MirrorSession {
     }
     if (this.#doubled?.isSurplus(reply, info.consumer) === true) return;
     const { stream, consumer, sequence, number, time, pending } = info;
+    const isTold = sequence <= (this.#consumer.originLast ?? 0);
+    if (!isTold && pause > OUTAGE_MIN && this.#needsAges && this.#isLate(time)) this.#awaitLinkNotice();
     this.#handle({
       stream,
       consumer,
@@ -189,13 +225,14 @@ export class MirrorSession {
       subject: buffer.slice(subjectStart, subjectEnd),
       payload: buffer.slice(headersStart, payloadEnd),
       data: payloadStart - headersStart,
-      stampClock: sequence <= (this.#consumer.originLast ?? 0) ? this.#stampClocks?.(sequence, time) : undefined,
+      stampClock: isTold ? this.#stampClocks?.(sequence, time) : undefined,
     });
   }
 
   #handle(event: Event): void {
     if (this.#isClosed) return;
-    if (this.#state.phase === "checking") this.#held.push(event);
+    if (this.#early !== undefined) this.#early.events.push(event);
+    else if (this.#state.phase === "checking") this.#held.push(event);
     else if ("sequence" in event) this.#handleDelivery(event);
     else this.#handleStatus(event);
   }
@@ -203,6 +240,7 @@ export class MirrorSession {
   #release(): void {
     assert(this.#state.phase === "checking", "only a check holds events back");
     this.#state.phase = "copying";
+    if (this.#early !== undefined) this.#early.events.unshift(...this.#held.splice(0));
     for (const event of this.#held.splice(0)) this.#handle(event);
   }
 

@@ -46,6 +46,7 @@ import type { StoredCopies } from "./copy_evidence.ts";
 import { inTurn } from "./commit_turns.ts";
 import { findCopies } from "./stored_copies.ts";
 import { allSupport, Feature, supports } from "../../../protocol/features.ts";
+import { hasLifetimes } from "../../../protocol/moved_times.ts";
 import { Pauses } from "../../../ports/time_slices.ts";
 import { fnv1a } from "../../../protocol/bytes/text.ts";
 
@@ -188,6 +189,10 @@ export class MirrorWriter implements MessageSink {
   async findCopies(sequences: readonly Sequence[]): Promise<StoredCopies | undefined> {
     const channel = this.#deps.machine.state.channels.get(this.#channel);
     return channel && this.#stream && await findCopies(this.#deps, asStream(channel), this.#origin, sequences);
+  }
+
+  get hasLifetimes(): boolean {
+    return this.#stream !== undefined && hasLifetimes(this.#stream.config);
   }
 
   get isMirror(): boolean {
