@@ -268,7 +268,7 @@ scenario("dashboard and alert rules use only metrics and labels that a cluster e
   const texts = await Promise.all(urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
   const known = labelsByName(texts);
   // These exist only with MQTT, a link or a problem. operations/visibility_test.ts raises their alerts.
-  const isConditional = (expression: string) => /nss_(mqtt|leaf|source|problem|stream_missed)/.test(expression);
+  const isConditional = (expression: string) => /nss_(mqtt|bridge|leaf|source|problem|stream_missed)/.test(expression);
   const asked = [...alertExpressions().filter((each) => !isConditional(each)), ...dashboardExpressions()];
   assert.ok(asked.length > 40, `${asked.length} expressions`);
   for (const expression of asked) {
