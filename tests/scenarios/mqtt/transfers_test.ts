@@ -73,6 +73,17 @@ siteTest("a crash of the leader repeats no packet, and QoS 2 stays exact", { nod
   }
 });
 
+siteTest("a message that the old leader has only queued is not marked as a repetition", { nodes: 3 }, async (site) => {
+  const [leader, [node]] = [site.leader!, site.followers as [SiteNode]];
+  const reader = await node.connect("reader", { properties: { receiveMaximum: 1 } });
+  await reader.subscribe("t");
+  const writer = await node.connect("writer");
+  for (const payload of ["a", "b"]) await writer.publish("t", payload);
+  await leader.stop();
+  await site.until(() => site.leader !== undefined);
+  assert.deepEqual([(await reader.receive()).dup, (await reader.receive()).dup], [false, false]);
+});
+
 siteTest("a dead node delays a stop by at most its timeout", { nodes: 3 }, async (site) => {
   const [leader, [dead]] = [site.leader!, site.followers as [SiteNode]];
   await dead.connect("lost");

@@ -54,6 +54,8 @@ export class Deliveries {
    */
   #completed: Map<Sequence, number> | undefined;
   #completions = 0;
+  /** Whether no earlier connection can have received the next deliveries. */
+  #isPastEarlier = false;
   #aliases: Map<string, number> | undefined;
   #cancelTimer: Cancel | undefined;
 
@@ -79,6 +81,9 @@ export class Deliveries {
     }
     if (sequence <= this.#lastSequence) return this.#skip(delivery);
     this.#lastSequence = sequence;
+    // A new broker marks all that its predecessor may have sent, but this is the first attempt on this connection.
+    this.#isPastEarlier ||= !this.isResumed || !delivery.isDuplicate;
+    if (this.#isPastEarlier && delivery.isDuplicate) delivery = { ...delivery, isDuplicate: false };
     const isSent = this.#write(delivery, id);
     // A client that has gone must get the message from its next connection.
     if (client.closed) return;
