@@ -17,8 +17,13 @@ export interface CommandReply {
 /** Longer than a leader election takes. */
 const TIMEOUT: Millis = 8_000;
 const AGAIN: Millis = 1_000;
-/** No further reply to a request is kept after these bytes, or this share of the memory. Their JSON takes several times as much. */
-const REPLY_BYTES_MAX = 4 * 1024 * 1024, REPLY_SHARE = 1 / 64;
+/** No further reply to a request is kept after this many bytes. */
+const REPLY_BYTES_MAX = 4 * 1024 * 1024;
+/**
+ * A request gets only as many replies as fit into this share of the memory at the largest size. NATS enforces the number,
+ * because a reply is copied several times before its size counts here. Each server replies once to a ping.
+ */
+const REPLY_SHARE = 1 / 64, PING = "$SYS.REQ.SERVER.PING";
 const LINE_END = 0x0a;
 
 /** The methods reject with UserRefused. */
@@ -26,7 +31,7 @@ export class UserCommands {
   readonly connection: UserConnection;
   readonly #clock: Clock;
   readonly #nuid: Nuid;
-  readonly #replyBytesMax: number;
+  readonly #memoryLimit: number;
   readonly #clusterId: string;
 
   constructor(
@@ -37,7 +42,7 @@ export class UserCommands {
     this.connection = connection;
     this.#clusterId = clusterId;
     this.#clock = clock;
-    this.#replyBytesMax = Math.min(REPLY_BYTES_MAX, REPLY_SHARE * (usage?.().memoryLimit || Infinity));
+    this.#memoryLimit = usage?.().memoryLimit || Infinity;
     this.#nuid = new Nuid(random);
   }
 
@@ -51,9 +56,11 @@ export class UserCommands {
 
   /** Sends a request once, and returns up to `wanted` replies. */
   async request(message: UserMessage, wanted: number): Promise<UserMessage[]> {
+    const fitting = Math.max(1, Math.floor(REPLY_SHARE * this.#memoryLimit / this.connection.maxPayload));
+    const most = message.subject.startsWith(PING) ? wanted : Math.min(wanted, fitting);
     const replies: UserMessage[] = [];
-    const take = (reply: UserMessage) => replies.push(reply) >= wanted || reply.noResponders === true;
-    await this.#exchange(message, TIMEOUT, AGAIN, take);
+    const take = (reply: UserMessage) => replies.push(reply) >= most || reply.noResponders === true;
+    await this.#exchange(message, TIMEOUT, AGAIN, take, most);
     return replies;
   }
 
@@ -83,6 +90,7 @@ export class UserCommands {
     first: Millis,
     rest: Millis,
     take: (reply: UserMessage) => boolean,
+    most?: number,
   ): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const endAfter = (wait: Millis) => this.#clock.wakeAt(this.#clock.now() + wait, resolve);
@@ -91,20 +99,22 @@ export class UserCommands {
     let bytes = 0;
     let isDone = false;
     // Nothing is sent for a user who may not receive the reply.
-    const unsubscribe = await this.connection.subscribe(reply, (read) => {
-      if (isDone) return;
-      const received = read();
-      if (bytes === 0 && received.data.length > 0) {
-        cancel();
-        cancel = endAfter(rest);
-      }
-      bytes += received.data.length;
-      isDone = take(received) || bytes > this.#replyBytesMax;
-      if (!isDone) return;
-      // Further replies would arrive, and become garbage, until the publish is confirmed.
-      unsubscribe();
-      resolve();
-    }, () => resolve());
+    const unsubscribe = await this.connection.subscribe(
+      reply,
+      (read) => {
+        if (isDone) return;
+        const received = read();
+        if (bytes === 0 && received.data.length > 0) {
+          cancel();
+          cancel = endAfter(rest);
+        }
+        bytes += received.data.length;
+        isDone = take(received) || bytes > REPLY_BYTES_MAX;
+        if (isDone) resolve();
+      },
+      () => resolve(),
+      most,
+    );
     try {
       cancel = endAfter(first);
       await this.connection.publish({ ...message, reply });

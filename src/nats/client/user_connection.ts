@@ -32,6 +32,10 @@ export class UserConnection {
     return this.#client.info?.client_id ?? 0;
   }
 
+  get maxPayload(): number {
+    return this.#client.info?.max_payload ?? 1;
+  }
+
   close(): Promise<void> {
     this.#interrupt();
     return this.#client.close();
@@ -43,12 +47,18 @@ export class UserConnection {
     });
   }
 
-  /** Returns a function that unsubscribes. `onRevoked` is called if the server ends the subscription. */
-  async subscribe(subject: string, receive: Receiver, onRevoked: (reason: string) => void): Promise<() => void> {
+  /** Returns a function that unsubscribes. `onRevoked` is called if the server ends the subscription. The server sends at most `max` messages. */
+  async subscribe(
+    subject: string,
+    receive: Receiver,
+    onRevoked: (reason: string) => void,
+    max?: number,
+  ): Promise<() => void> {
     let unsubscribe = () => {};
     await this.#confirmed(subject, () => {
       if (/(^|\.)>\./.test(subject)) throw new Error(`">" must be the last token of ${JSON.stringify(subject)}`);
       const subscription = this.#client.subscribe(subject, {
+        ...max !== undefined && { max },
         callback: (error, message) => error ? onRevoked(error.message) : receive((most) => copyOf(message, most)),
       });
       unsubscribe = () => subscription.unsubscribe();

@@ -65,7 +65,7 @@ export type LoadDependencies =
   & CommitDependencies
   & CapacityDependencies
   & Pick<StreamDependencies, "machine" | "recorder" | "clock" | "mutations" | "domain">
-  & { readonly log: Log; readonly accountName?: () => string; readonly memory?: MemoryAdmission | undefined };
+  & { readonly log: Log; readonly accountName?: () => string; readonly memory: MemoryAdmission };
 
 export interface LoadOptions {
   /**
@@ -115,7 +115,7 @@ export class StreamLoad {
 
   constructor(deps: LoadDependencies, config: StreamConfig, { isTrusted = false, indexed }: LoadOptions) {
     this.#deps = deps;
-    this.#batchBytes = Math.min(BATCH_BYTES, SCANS_PER_BATCH * (deps.memory?.budget.scanBytes ?? Infinity));
+    this.#batchBytes = Math.min(BATCH_BYTES, SCANS_PER_BATCH * deps.memory.budget.scanBytes);
     this.#writer = new LoadRecordWriter(Math.ceil(9 / 8 * this.#batchBytes));
     this.#isTrusted = isTrusted;
     this.#indexed = indexed;
@@ -355,7 +355,7 @@ export class StreamLoad {
   async #flush(): Promise<void> {
     await this.#inFlight;
     if (this.#writer.size === 0) return;
-    this.#deps.memory?.budget.reclaim();
+    this.#deps.memory.budget.reclaim();
     const { name: channel, incarnation, stream } = this.channel;
     const refusal = refusalToGrow(this.#deps, { ...stream, config: { ...stream.config, max_bytes: -1 } }, 1);
     if (refusal !== undefined && !this.#isTrusted) throw new LoadRefused(refusal);

@@ -147,6 +147,7 @@ async function sendBatch(
   let pending = sequences.length + more;
   let next = 0;
   const isLong = sequences.length > SLICE;
+  const wasHeard = bus.isHeard?.(reply);
   // The stream may be deleted meanwhile, and another one may have its name.
   const hasMore = () =>
     next < sequences.length && bytesLeft > 0 && deps.machine.state.channels.get(channel.name) === channel;
@@ -169,6 +170,8 @@ async function sendBatch(
       await pauses.pause();
     }
     await readPaced(bus, { nextSubject: reply }, sendPortion);
+    // The rest would be read at once, because no socket paces it.
+    if (wasHeard === true && bus.isHeard?.(reply) === false) return;
   }
   if (previous === 0) return sendStatus(bus, reply, upTo === undefined ? "404 Message Not Found" : "404 No Results");
   const end = { "Nats-Num-Pending": pending, "Nats-Last-Sequence": previous };
