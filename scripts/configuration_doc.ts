@@ -161,9 +161,10 @@ const sections: readonly Section[] = [
     text: "The keys of each named block. See [Bridges](bridges.md).",
     rows: inGroup("nats.mqtt.bridges"),
   },
+  { title: "NATS server: mqtt fleet", text: "See [Fleet](fleet.md).", rows: inGroup("nats.mqtt.fleet") },
   {
     title: "NATS server: leafnodes",
-    text: "Hubs and leaf nodes; see [leaf nodes](edge.md#leaf-nodes).",
+    text: "Hubs and leaf nodes; see [leaf nodes](leaf-nodes.md#the-connection).",
     rows: inGroup("nats.leafnodes"),
   },
   { title: "NATS server: leafnodes authorization", rows: inGroup("nats.leafnodes.authorization") },

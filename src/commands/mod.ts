@@ -26,6 +26,7 @@ const commands: ReadonlyMap<string, () => Promise<Command>> = new Map<string, ()
   ["source", async () => (await import("./operator/mod.ts")).source],
   ["session", async () => (await import("./operator/mod.ts")).session],
   ["retained", async () => (await import("./operator/mod.ts")).retained],
+  ["fleet", async () => (await import("./operator/mod.ts")).fleet],
   ["bench", async () => (await import("./operator/mod.ts")).bench],
   ["jetstream", async () => (await import("./operator/mod.ts")).jetstream],
   ["completion", async () => (await import("./completion.ts")).completionOf(loadAll)],

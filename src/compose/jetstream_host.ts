@@ -6,6 +6,7 @@ import type { ServerDependencies, StartupProblem } from "../server/mod.ts";
 import type { Declarations } from "./declarations.ts";
 import { duplicateJetStreamText, watchForDuplicateJetStream } from "./duplicate_jetstream.ts";
 import type { JetStreamLeader } from "./wiring/nats/jetstream_leader.ts";
+import type { ReportHost } from "../ports/mqtt_fleet.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Nats, System } from "./registry.ts";
 
@@ -44,7 +45,10 @@ export class JetStreamHost {
   }
 
   /** Loads JetStream if it is enabled. Which accounts have it is known only once the store's owner is. */
-  async load(nats: Nats): Promise<Pick<ServerDependencies, "jetstream" | "systemAccount" | "mqtt">> {
+  async load(
+    nats: Nats,
+    reportHost: ReportHost,
+  ): Promise<Pick<ServerDependencies, "jetstream" | "systemAccount" | "mqtt">> {
     const { jetstream: isEnabled, jetstreamDomain: domain, serverName } = this.#options;
     if (!isEnabled) return {};
     const { JetStream } = await import("../server/jetstream/mod.ts");
@@ -62,7 +66,7 @@ export class JetStreamHost {
       isLenient: this.#options.jetstreamStrict === false,
     };
     return {
-      ...await loadBroker(nats),
+      ...await loadBroker(nats, reportHost),
       systemAccount: nats.jetStreamAccounts?.system,
       jetstream: (deps) => {
         const { obstacleToJetStream: obstacle, jetStreamAccounts: accounts } = nats;
@@ -140,9 +144,10 @@ export class JetStreamHost {
 
 async function loadBroker(
   { mqtt: host, jetStreamAccounts: accounts }: Nats,
+  reportHost: ReportHost,
 ): Promise<Pick<ServerDependencies, "mqtt">> {
   if (host === undefined || accounts === undefined) return {};
   const { Broker, loadBridges } = await import("../server/mqtt/mod.ts");
   if (host.bridges.length > 0) await loadBridges();
-  return { mqtt: (deps) => new Broker({ ...deps, host, accounts, release: RELEASE }) };
+  return { mqtt: (deps) => new Broker({ ...deps, host, accounts, reportHost, release: RELEASE }) };
 }

@@ -22,6 +22,7 @@ import type { PausablePart } from "../disk_stall/mod.ts";
 import { emptyState } from "../streaming/mod.ts";
 import { limitsPage } from "./channel_limits.ts";
 import { assetHealthPage, natsPage, pageOfPieces } from "./jetstream_pages.ts";
+import type { ReportHost } from "../ports/mqtt_fleet.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { Host } from "./running_server.ts";
 
@@ -100,6 +101,12 @@ export class Monitoring {
       this.#lifecycle.server?.health.pingHubs(),
     ]);
     return await diagnose({ ...this.#monitored(), unresponsive }, scope, this.#host.system.clock);
+  }
+
+  /** Sends no pings, unlike {@link diagnose}, because it runs all the time. */
+  async reportHost(account: string): ReturnType<ReportHost> {
+    const { hostReport } = await loadReports();
+    return await hostReport(this.#monitored(), account, this.#host.system.clock);
   }
 
   /** The embedded NATS server's index page, with links relative to the root; empty with an external server. */

@@ -29,6 +29,8 @@ function natsSettings(nats: NatsOptions): Record<string, unknown> {
       : { ...loginOf(leafNodes), ...pick(leafNodes, "users", "nkey", "account") },
     "MQTT logins": mqtt &&
       { ...loginOf(mqtt), ...pick(mqtt, "passwords", "accessFile", "allowsAnonymous", "usesCommonName", "account") },
+    "use_username_as_clientid": nats.mqtt?.usesUserAsClientId === true,
+    "MQTT fleet": nats.mqtt?.fleet ?? {},
     "MQTT bridges": nats.mqtt?.bridges?.length
       ? nats.mqtt.bridges.map(({ tls: _, proxy: __, ...rest }) => rest)
       : undefined,

@@ -10,12 +10,14 @@ export function hasBroker({ mqtt }: NatsOptions): boolean {
   return mqtt !== undefined && (mqtt.port !== 0 || mqtt.bridges !== undefined);
 }
 
-export function accountOfBridge(nats: NatsOptions, { account }: NatsBridge): string {
+export function accountOfBridge(nats: NatsOptions, { account }: Pick<NatsBridge, "account">): string {
   return account || (mqttAccountsOf(nats)[0] ?? "$G");
 }
 
 export function refusalOfBridges(nats: NatsOptions): string | undefined {
-  const bridges = nats.mqtt?.bridges ?? [];
+  const { bridges = [], fleet, account = "" } = nats.mqtt ?? {};
+  const ofFleet = fleet && refusalOfAccount(nats, { account: fleet.account || account });
+  if (ofFleet !== undefined) return `mqtt fleet: ${ofFleet}`;
   for (const bridge of bridges) {
     const refusal = refusalOfAccount(nats, bridge) ?? refusalOfOwnPort(nats, bridge) ??
       bridges.map((other) => other === bridge ? undefined : refusalOfPair(nats, bridge, other)).find(Boolean);
@@ -23,7 +25,7 @@ export function refusalOfBridges(nats: NatsOptions): string | undefined {
   }
 }
 
-function refusalOfAccount(nats: NatsOptions, { account }: NatsBridge): string | undefined {
+function refusalOfAccount(nats: NatsOptions, { account }: Pick<NatsBridge, "account">): string | undefined {
   const hasOperator = nats.operators.keys.length > 0;
   if (account === "") {
     const isClear = !hasOperator && mqttAccountsOf(nats).length === 1;

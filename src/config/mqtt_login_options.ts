@@ -12,6 +12,8 @@ export interface MqttLoginOptions {
   allowsAnonymous?: boolean;
   /** Whether the common name of a client's certificate is its user. */
   usesCommonName?: boolean;
+  /** Whether a client's user name replaces its client id. */
+  usesUserAsClientId?: boolean;
   /** The account of the clients that are not among the configured users. */
   account?: string;
 }

@@ -232,10 +232,18 @@ export interface NatsBridge extends BridgeSettings {
   readonly proxy?: NonNullable<NatsLeafRemote["proxy"]>;
 }
 
+/** `account` is empty for the default. */
+export interface NatsFleet {
+  readonly status: string;
+  readonly offlineAfter: number;
+  readonly account: string;
+}
+
 /** The MQTT listener and broker. `mqtt_rows.ts` describes the settings. */
 export interface NatsMqttOptions extends PortLogins, MqttLoginOptions {
   /** Even an empty list starts the broker. */
   bridges?: NatsBridge[];
+  fleet?: NatsFleet | undefined;
   host: string;
   /** 0: none. -1: a free port. */
   port: number;

@@ -4,6 +4,7 @@ import type { MqttMessage, NatsParts, NodeEvent, NodeRequest } from "../protocol
 import type { Millis } from "../protocol/units.ts";
 import type { Cancel } from "./clock.ts";
 import type { BridgeHost, BridgeStatus } from "./mqtt_bridges.ts";
+import type { FleetSource } from "./mqtt_fleet.ts";
 import type { RightsSource } from "./mqtt_rights.ts";
 
 /** The limits of each account. The leader's apply. */
@@ -93,7 +94,7 @@ export interface NatsPublish {
 /** `done` is not called if the outcome is unknown. */
 export type NatsPublishHandler = (publish: NatsPublish, done: (result: NatsPublishResult) => void) => void;
 
-export interface MqttHost extends RightsSource, BridgeHost {
+export interface MqttHost extends RightsSource, BridgeHost, FleetSource {
   /** A reload can change them. */
   readonly limits: BrokerLimits;
   /** The bytes that the sessions, subscriptions and wills of one account may take. */

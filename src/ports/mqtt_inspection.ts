@@ -6,6 +6,7 @@ import type {
   SessionDetails,
   SessionView,
 } from "../protocol/monitoring/mqtt_views.ts";
+import type { DeviceTroubles, Fleet } from "./mqtt_fleet.ts";
 import type { Refusal } from "../protocol/operations/outcomes.ts";
 import type { Page, PageRequest } from "../protocol/admin_pages.ts";
 
@@ -25,6 +26,9 @@ export interface AccountInspector {
 export interface MqttInspector {
   /** The name of the account that has the STAN channels. */
   readonly streamingAccount: string;
+  /** Absent on a follower, and without a `fleet` block. */
+  readonly fleet: Fleet | undefined;
+  readonly troubles: DeviceTroubles;
   /** Returns `undefined` if MQTT has never been used in the account. */
   inspect(account: string): AccountInspector | Refusal | undefined;
 }

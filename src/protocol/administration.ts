@@ -27,6 +27,7 @@ export const ADMIN_COMMANDS = [
   "retained.ls",
   "retained.message",
   "retained.rm",
+  "fleet.ls",
   "cluster.info",
   "cluster.add",
   "cluster.remove",

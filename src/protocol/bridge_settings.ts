@@ -32,6 +32,8 @@ export interface BridgeSettings {
   readonly inbound: readonly string[];
   readonly skipped: readonly string[];
   readonly streams: readonly string[];
+  /** The remote's topic for this host's status. */
+  readonly status?: string;
   readonly maxBytes: number;
   readonly discardsOld: boolean;
   readonly keepAlive: Millis;

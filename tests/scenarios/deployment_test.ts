@@ -268,7 +268,8 @@ scenario("dashboard and alert rules use only metrics and labels that a cluster e
   const texts = await Promise.all(urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
   const known = labelsByName(texts);
   // These exist only with MQTT, a link or a problem. operations/visibility_test.ts raises their alerts.
-  const isConditional = (expression: string) => /nss_(mqtt|bridge|leaf|source|problem|stream_missed)/.test(expression);
+  const isConditional = (expression: string) =>
+    /nss_(mqtt|leaf|source|problem|stream_missed|bridge|host)/.test(expression);
   const asked = [...alertExpressions().filter((each) => !isConditional(each)), ...dashboardExpressions()];
   assert.ok(asked.length > 40, `${asked.length} expressions`);
   for (const expression of asked) {
@@ -345,6 +346,9 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingBridgeBehind: ['nss_bridge_oldest_seconds{bridge="hub"} 5000', 'nss_bridge_connected{bridge="hub"} 1'],
   StreamingBridgeQueueFull: ['nss_bridge_queued_bytes{bridge="hub"} 95', 'nss_bridge_max_bytes{bridge="hub"} 100'],
   StreamingBridgeDropsMessages: ['nss_problem{code="bridge_dropping"} 1'],
+  StreamingHostOffline: ['nss_host_offline{host="gw1"} 1'],
+  StreamingHostBehind: ['nss_host_oldest_seconds{host="gw1"} 400'],
+  StreamingHostProblem: ['nss_host_problem{host="gw1",code="disk_low"} 1'],
   StreamingDiskAlmostFull: ['nss_problem{code="disk_low"} 1'],
   StreamingMemoryLow: ['nss_problem{code="memory_low"} 1'],
   StreamingProblem: ['nss_problem{code="limit_near"} 1'],

@@ -26,6 +26,9 @@ const TRANSIENT: readonly FindingCode[] = [
   "bridge_disconnected",
   "source_silent",
   "source_failing",
+  "source_lagging",
+  "host_offline",
+  "host_behind",
 ];
 /** A running node announces its release within this time. An upgrade that is pending for longer needs the operator. */
 const ANNOUNCEMENT_TIME: Millis = 5_000;

@@ -9,6 +9,7 @@ export { channel } from "./channel.ts";
 export { client } from "./client.ts";
 export { cluster } from "./cluster.ts";
 export { doctor } from "./doctor.ts";
+export { fleet } from "./fleet.ts";
 export { jetstream } from "./migrate/migrate.ts";
 export { retained, session } from "./mqtt.ts";
 export { pub } from "./pub.ts";

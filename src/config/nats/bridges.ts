@@ -56,7 +56,8 @@ function refusalOf(bridge: NatsBridge): string | undefined {
   if (!/^[\w-]{1,64}$/.test(name)) return 'its name must be up to 64 letters, digits, "_" and "-"';
   if (urls.length === 0) return 'it needs "url", e.g. "mqtts://hub.example.com:8883"';
   if (clientId === "") return 'it needs "user" or "client_id", which names its session at the remote';
-  if (outbound.length + inbound.length + streams.length === 0) return 'it needs "out", "in" or "streams"';
+  const isIdle = outbound.length + inbound.length + streams.length === 0 && bridge.status === undefined;
+  if (isIdle) return 'it needs "out", "in" or "streams"';
   const plain = tls && urls.find(({ isSecure }) => !isSecure);
   if (plain !== undefined) return `"tls" has no effect on ${plain.name}: use mqtts:// or wss://`;
   return version === 4 ? loopWithoutMqtt5(bridge) : undefined;
@@ -87,6 +88,9 @@ function readPart(part: Entry, to: Draft, problems: NatsProblems, io: ConfigIo):
   else if (key === "prefix") {
     to.prefix = text();
     if (!/^([^+#\0]*\/)?$/.test(to.prefix)) invalid('must end with "/" and have no wildcard, e.g. "sites/gw1/"');
+  } else if (key === "status") {
+    to.status = text();
+    if (!/^[^+#\0]+$/.test(to.status)) invalid('must be a topic without a wildcard, e.g. "sites/gw1/status"');
   } else if (key === "discard") {
     to.discardsOld = part.value === "old";
     if (part.value !== "old" && part.value !== "new") invalid("must be old or new");

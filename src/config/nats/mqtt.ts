@@ -3,6 +3,7 @@ import { type ConfigIo, ConfigMap, type Entry, natsKind, openErrorText } from ".
 import type { NatsMqttOptions, NatsOptions } from "../nats_options.ts";
 import { canonicalKey } from "../rows/mod.ts";
 import { readBridges } from "./bridges.ts";
+import { readFleet } from "./fleet.ts";
 import { parseAccessFile, parsePasswordFile } from "./mosquitto_files.ts";
 import { readAddressKey, readListen } from "./listen.ts";
 import type { NatsProblems } from "./problems.ts";
@@ -47,6 +48,8 @@ function readPart(part: Entry, to: NatsMqttOptions, problems: NatsProblems, io: 
   if (key === "password_file" || key === "acl_file") return readMosquittoFile(key, part, to, problems, io);
   if (key === "tls") to.tls = readTls(part, false, problems, io) ?? to.tls;
   else if (key === "bridges") to.bridges = readBridges(part, problems, io);
+  else if (key === "fleet") to.fleet = readFleet(part, problems);
+  else if (key === "use_username_as_clientid") to.usesUserAsClientId = problems.boolean(part) ?? false;
   else if (key === "authorization") readPortLogins(part, to, problems);
   else if (key === "no_auth_user") to.noAuthUser = problems.string(part) ?? to.noAuthUser;
   else if (key === "allow_anonymous") to.allowsAnonymous = problems.boolean(part) ?? false;

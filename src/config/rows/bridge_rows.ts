@@ -24,6 +24,7 @@ export const bridgeRows: readonly OptionRow[] = [
   { ...LIST, keys: ["in"], help: "Local topic filters whose messages are taken from the remote" },
   { ...LIST, keys: ["streams"], help: "Streams and STAN channels that are forwarded" },
   { ...LIST, keys: ["skip"], help: "Local topic filters whose messages are dropped from the queue instead of sent" },
+  { ...BRIDGE, keys: ["status"], help: "The remote's topic on which this host reports itself", defaultText: "none" },
   { ...BRIDGE, type: "size", keys: ["max_bytes"], help: "Size of the queue", defaultText: "1GB" },
   {
     ...BRIDGE,

@@ -4,6 +4,7 @@ import type { OptionRow } from "./option_row.ts";
 const MQTT = { group: "nats.mqtt", kind: "special" } as const;
 const NUMBER = { ...MQTT, type: "integer" } as const;
 const DURATION = { ...MQTT, type: "duration" } as const;
+const FLEET = { group: "nats.mqtt.fleet", kind: "special" } as const;
 const AUTHORIZATION = { group: "nats.mqtt.authorization", kind: "special", defaultText: "none" } as const;
 
 export const mqttRows: readonly OptionRow[] = [
@@ -58,6 +59,34 @@ export const mqttRows: readonly OptionRow[] = [
     help: "The common name of a client's certificate is its user",
     defaultText: "false",
   },
+  {
+    ...MQTT,
+    type: "boolean",
+    keys: ["use_username_as_clientid"],
+    help: "A client's user name replaces its client id, so that it cannot take another user's session",
+    defaultText: "false",
+  },
+  {
+    ...MQTT,
+    keys: ["fleet"],
+    type: "map",
+    help: "The edge hosts that this hub watches; see below",
+    defaultText: "none",
+  },
+  {
+    ...FLEET,
+    keys: ["status"],
+    help: "Their status topics, with one `+` for the host's name",
+    defaultText: "required",
+  },
+  {
+    ...FLEET,
+    type: "duration",
+    keys: ["offline_after"],
+    help: "A host that is offline for this long is a problem",
+    defaultText: "5m",
+  },
+  { ...FLEET, keys: ["account"], help: "Their account", defaultText: "that of the MQTT clients" },
   {
     ...MQTT,
     keys: ["account"],

@@ -48,6 +48,7 @@ export type KeyGroup =
   | "nats.mqtt"
   | "nats.mqtt.authorization"
   | "nats.mqtt.bridges"
+  | "nats.mqtt.fleet"
   | "nats.websocket"
   | "nats.websocket.authorization";
 

@@ -132,7 +132,7 @@ const connectionRows: readonly OptionRow[] = [
     flags: ["ns", "nats_server"],
     keys: ["ns", "nats_server", "nats_server_url"],
     help: "Comma-separated URLs of external NATS servers to use instead of the embedded one",
-    more: "With `nats-leaf://` URLs the embedded server runs as their [leaf node](edge.md#leaf-nodes).",
+    more: "With `nats-leaf://` URLs the embedded server runs as their [leaf node](leaf-nodes.md#the-connection).",
   },
   {
     ...KEY_ONLY,

@@ -1,5 +1,6 @@
 /** The options of the MQTT port. */
 import type { BrokerLimits } from "../../ports/mqtt.ts";
+import type { FleetSettings } from "../../ports/mqtt_fleet.ts";
 import type { BridgeSettings } from "../../protocol/bridge_settings.ts";
 import type { AccessFile } from "../../protocol/subjects/topic_rules.ts";
 import type { Millis } from "../../protocol/units.ts";
@@ -15,6 +16,8 @@ export interface MqttOptions extends BrokerLimits {
   /** The broker serves only its bridges, and accepts no clients. */
   readonly hasNoPort?: boolean;
   readonly bridges?: readonly BridgeOptions[];
+  readonly fleet?: FleetSettings;
+  readonly usesUserAsClientId?: boolean;
   readonly host: string;
   /** 0 takes any free port. */
   readonly port: number;

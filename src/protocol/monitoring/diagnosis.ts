@@ -33,6 +33,16 @@ export const FINDING_CODES = [
   "bridge_blocked",
   "bridge_dropping",
   "bridge_removed",
+  // MQTT devices, and the hosts of a fleet
+  "device_shared_id",
+  "device_denied_publish",
+  "device_oversized",
+  "device_refused_login",
+  "device_failed_handshake",
+  "host_offline",
+  "host_behind",
+  "host_problem",
+  "host_unreadable",
   // The server or the cluster
   "no_leader",
   "not_serving",

@@ -60,8 +60,11 @@ export interface Login {
   readonly keepAlive: number;
   readonly receiveMaximum: number;
   readonly maxPacketSize: number;
+  /** It is retained, and has QoS 1. */
+  readonly will?: { readonly topic: string; readonly payload: Uint8Array } | undefined;
 }
 
+const RETAINED_WILL = 0x04 | 0x08 | 0x20;
 const ANY_PROPERTY: readonly number[] = Object.values(Property);
 /** By the return code of MQTT 3.1.1. */
 const CONNACK_REASONS = [0, Reason.unsupportedVersion, Reason.invalidClientId, Reason.unavailable, 0x86, 0x87];
@@ -115,13 +118,14 @@ function propertiesOf(version: Version, list: PropertyList): Uint8Array {
 
 /** Asks for the client's session, and that it never expires. */
 export function encodeConnect(version: Version, login: Login): Uint8Array {
-  const { clientId, user, password, keepAlive } = login;
+  const { clientId, user, password, keepAlive, will } = login;
   // Before MQTT 5 a password needs a user name.
   const hasUser = user !== "" || (password !== "" && version < 5);
+  const flags = (hasUser ? 0x80 : 0) | (password === "" ? 0 : 0x40) | (will === undefined ? 0 : RETAINED_WILL);
   return packet(
     PacketType.connect << 4,
     prefixed("MQTT"),
-    Uint8Array.of(version, (hasUser ? 0x80 : 0) | (password === "" ? 0 : 0x40), keepAlive >> 8, keepAlive),
+    Uint8Array.of(version, flags, keepAlive >> 8, keepAlive),
     propertiesOf(version, [
       [Property.sessionExpiry, NEVER_EXPIRES],
       [Property.receiveMaximum, login.receiveMaximum],
@@ -129,6 +133,7 @@ export function encodeConnect(version: Version, login: Login): Uint8Array {
       [Property.userProperty, [BRIDGE_PROPERTY, "1"]],
     ]),
     prefixed(clientId),
+    ...will === undefined ? [] : [propertiesOf(version, []), prefixed(will.topic), prefixed(will.payload)],
     hasUser ? prefixed(user) : NOTHING,
     password === "" ? NOTHING : prefixed(password),
   );

@@ -3,6 +3,7 @@
  * every numbered request that has no reply after it has attached its connections to a new broker.
  */
 import type { ByteText } from "../bytes/byte_text.ts";
+import type { Trouble } from "../monitoring/device_troubles.ts";
 import type { Sequence } from "../units.ts";
 import { PACKET_ID_MAX, type Qos, type SubscriptionOptions } from "./packets.ts";
 
@@ -114,6 +115,8 @@ export type NodeRequest =
   }
   /** The reply to `pause`. No numbered request and no message with QoS 0 follows it before `resume`. */
   | { readonly kind: "paused"; readonly round: number }
+  /** The recent troubles of the node's devices. A broker of release 1.7.0 ignores it. */
+  | { readonly kind: "troubles"; readonly rows: readonly Trouble[] }
   /** The node has no other connections than those that it has attached. */
   | { readonly kind: "attached" };
 

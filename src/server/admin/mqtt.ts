@@ -2,6 +2,7 @@
 import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { AdminHandler, AdminHandlers, Result } from "./handlers.ts";
+import { hostView } from "../../protocol/monitoring/host_views.ts";
 import { replyFrom } from "../../protocol/provenance.ts";
 import { byteTextOf } from "../../protocol/bytes/byte_text.ts";
 import { subjectOfTopic } from "../../protocol/mqtt/mod.ts";
@@ -25,6 +26,15 @@ export function mqttCommands({ mqtt }: MqttDependencies): AdminHandlers {
     return inspector !== undefined && "kind" in inspector ? inspector : await handler(inspector, request);
   };
   return {
+    "fleet.ls": async (request) => {
+      const fleet = mqtt?.fleet;
+      if (fleet === undefined) return refusal('this server watches no fleet: add "fleet" to its "mqtt" block');
+      if (fleet.account !== mqtt?.streamingAccount && !request.isSystem) {
+        return refusal("the fleet is in another account: log in to the system account");
+      }
+      const items = fleet.hosts.map(hostView);
+      return { kind: "list", name: "hosts", items, what: { is_loading: fleet.isLoading } };
+    },
     "session.ls": inAccount(async (inspector, request) => {
       const { items = [], next } = await inspector?.sessions(request.page) ?? {};
       return { kind: "list", name: "sessions", items, next };

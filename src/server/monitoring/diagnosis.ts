@@ -6,6 +6,8 @@ import { type Refusal, refused } from "../../protocol/operations/outcomes.ts";
 import type { Channel, Subscription } from "../../streaming/mod.ts";
 import { conditionOf } from "../../streaming/inspection.ts";
 import { diagnoseSubscription } from "./consumer_diagnosis.ts";
+import { diagnoseDevices } from "./device_reports.ts";
+import { diagnoseFleet } from "./fleet_reports.ts";
 import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } from "./server_diagnosis.ts";
@@ -99,5 +101,7 @@ function serverFindings(server: Monitored, isSystem: boolean, withLosses: boolea
     ...diagnoseAccounts(server, isIncluded),
     ...diagnoseMqtt(server, isIncluded),
     ...diagnoseWithheld(server, isIncluded),
+    ...diagnoseDevices(server, isIncluded),
+    ...diagnoseFleet(server, isIncluded),
   ];
 }

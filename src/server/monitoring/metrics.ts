@@ -83,8 +83,10 @@ function* sectionsOf(server: Measured, listed: Listed): Generator<string> {
   if (server.cluster !== undefined) yield raftMetrics(server.cluster, server.address);
 }
 
-function channelMetrics({ stores, address, role = "" }: Measured, channels: readonly Channel[]): string {
+function channelMetrics({ stores, jetstream, address, role = "" }: Measured, channels: readonly Channel[]): string {
   const logOf = ({ name }: Channel) => stores.get(name)?.messages;
+  // The store of an indexed stream also counts the removed messages that no compaction has dropped yet.
+  const heldBy = (channel: Channel) => channel.stream === undefined ? logOf(channel) : jetstream?.contents(channel);
   return table(
     channels,
     ({ name }) => labelText({ channel: name, server_id: address, server_role: role }),
@@ -93,6 +95,8 @@ function channelMetrics({ stores, address, role = "" }: Measured, channels: read
       ["nss_chan_first_seq", "gauge", "Oldest sequence stored in the channel", (each) => logOf(each)?.first ?? 0],
       ["nss_chan_last_seq", "gauge", "Newest sequence of the channel", (each) => logOf(each)?.last ?? 0],
       ["nss_chan_msgs_total", "untyped", "Messages stored in the channel", (each) => logOf(each)?.count ?? 0],
+      ["nss_chan_held_msgs", "gauge", "Messages that the stream or channel holds", (each) => heldBy(each)?.count],
+      ["nss_chan_held_bytes", "gauge", "Their size, as its limits count it", (each) => heldBy(each)?.bytes],
       [
         "nss_chan_dead_letters_total",
         "counter",

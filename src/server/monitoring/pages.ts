@@ -3,6 +3,7 @@ import type { DeclaredStream } from "../../protocol/declared_streams.ts";
 import type { DiskSpace } from "../../ports/files.ts";
 import type { ClusterPage, HealthProblems } from "../../ports/journal.ts";
 import type { Withheld } from "../../ports/withheld_messages.ts";
+import type { MqttInspector } from "../../ports/mqtt_inspection.ts";
 import type { LeafLinks } from "../../ports/leaf_links.ts";
 import type { ChannelStore } from "../../ports/store.ts";
 import { jsonPage, LazyList, type Page, uptimeText } from "../../protocol/json/json_page.ts";
@@ -77,7 +78,10 @@ export interface Monitored {
   /** Absent when JetStream is disabled. */
   readonly jetstream?: JetStreamState | undefined;
   /** Absent without an MQTT port. Reading `status` visits every session. */
-  readonly mqtt?: { readonly status: MqttStatus; readonly sessions: readonly SessionView[] } | undefined;
+  readonly mqtt?:
+    | { readonly status: MqttStatus; readonly sessions: readonly SessionView[] }
+      & Partial<Pick<MqttInspector, "fleet" | "troubles">>
+    | undefined;
   /** Absent with an external NATS server. */
   readonly leaves?: Omit<LeafLinks, "pingRemotes"> | undefined;
   readonly withheld?: () => readonly Withheld[];

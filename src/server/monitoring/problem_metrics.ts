@@ -4,6 +4,8 @@ import { SECOND } from "../../protocol/jetstream/mod.ts";
 import { labelText } from "../../protocol/monitoring/metrics_text.ts";
 import { bridgeMetrics } from "./bridge_reports.ts";
 import { diagnose } from "./diagnosis.ts";
+import { deviceMetrics } from "./device_reports.ts";
+import { fleetMetrics } from "./fleet_reports.ts";
 import { table } from "./metrics_table.ts";
 import type { Monitored } from "./pages.ts";
 import { unclaimedOf } from "../../streaming/mod.ts";
@@ -16,7 +18,8 @@ export async function problemMetrics(server: Monitored, address: string, clock: 
   return await findingMetrics(server, address, clock) + sourceMetrics(server, address) +
     remoteMetrics(server, address) + queueMetrics(server, address) + unclaimedMetrics(server, address) +
     bridgeMetrics(server.mqtt?.status.bridges ?? [], address) +
-    withheldMetrics(server, address);
+    withheldMetrics(server, address) + fleetMetrics(server, address) +
+    deviceMetrics(server, address);
 }
 
 function withheldMetrics({ withheld }: Monitored, address: string): string {

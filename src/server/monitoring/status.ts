@@ -8,6 +8,7 @@ import type { Monitored } from "./pages.ts";
 import { highestFirst, paging, sortedPage } from "./paging.ts";
 import type { RateOf, Rates } from "./rates.ts";
 import { reportedProblems } from "./server_diagnosis.ts";
+import { hostRows } from "./fleet_reports.ts";
 import { leafRows } from "./status_leaves.ts";
 import { channelRow, channelRows, clientRows, connectionRows, subscriptionRows } from "./status_lists.ts";
 import { type ListPage, type ListQuery, measureOf, type Measures } from "./status_query.ts";
@@ -97,6 +98,8 @@ async function listPage(
       return leafRows(server, query);
     case "sessions":
       return sessionRows(server, query);
+    case "hosts":
+      return hostRows(server, query);
     case "bridges":
       return bridgeRows(server, query);
     case "retained":
@@ -224,10 +227,13 @@ function bridgeRows({ mqtt }: Monitored, query: ListQuery): ListPage {
 }
 
 /** Only the leader has these tabs. */
-function mqttTabs({ mqtt, leader }: Monitored): { sessions?: number; retained?: number; bridges?: number } {
+function mqttTabs(
+  { mqtt, leader }: Monitored,
+): { sessions?: number; retained?: number; bridges?: number; hosts?: number } {
   if (mqtt === undefined || leader !== "here") return {};
   const { accounts, bridges } = mqtt.status;
   return {
+    ...mqtt.fleet && { hosts: mqtt.fleet.hosts.length },
     ...bridges.length > 0 && { bridges: bridges.length },
     sessions: accounts.reduce((sum, { sessions }) => sum + sessions, 0),
     retained: accounts.reduce((sum, { retainedMessages }) => sum + retainedMessages, 0),

@@ -7,6 +7,8 @@ import { conditionNameOf, undeliveredTo } from "../../streaming/inspection.ts";
 import { isAcknowledging, isUncollected, needsAttention } from "./consumer_diagnosis.ts";
 import { type Health, healthOf } from "./health.ts";
 import { diagnoseWithheld } from "./withheld_diagnosis.ts";
+import { diagnoseDevices } from "./device_reports.ts";
+import { diagnoseFleet } from "./fleet_reports.ts";
 import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage } from "./server_diagnosis.ts";
@@ -46,6 +48,8 @@ export async function summarize(server: Monitored, pauses: Pauses): Promise<Summ
       ...diagnoseAccounts(server, () => true),
       ...diagnoseMqtt(server, () => true),
       ...diagnoseWithheld(server, () => true),
+      ...diagnoseDevices(server, () => true),
+      ...diagnoseFleet(server, () => true),
     ],
     tabs: {
       ...{ streams: 0, buckets: 0, objects: 0, consumers: 0 },
@@ -116,6 +120,12 @@ export function headlineOf(server: Monitored, summary: Summary): Health {
     ...counted(affected("bridge_blocked"), "bridge is blocked", "bridges are blocked"),
     ...counted(affected("bridge_dropping"), "bridge has dropped messages", "bridges have dropped messages"),
     ...counted(affected("bridge_removed"), "removed bridge keeps messages", "removed bridges keep messages"),
+    ...counted(affected("withheld"), "sender's messages are withheld", "senders' messages are withheld"),
+    ...affected("host_offline") > 0 ? ["edge hosts are offline"] : [],
+    ...affected("host_behind") + affected("host_problem") > 0 ? ["edge hosts have problems"] : [],
+    ...findings.some(({ code, level }) => code.startsWith("device_") && level !== "notice")
+      ? ["devices have troubles"]
+      : [],
     ...counted(affected("queue_full"), "MQTT queue is full", "MQTT queues are full"),
     ...counted(affected("limit_near"), "limit is near", "limits are near"),
     ...counted(affected("node_behind"), "node is behind", "nodes are behind"),

@@ -27,6 +27,8 @@ import { recover, type Recovered } from "./recovery.ts";
 import { isMergeDue, mergeRestored } from "./restored_state.ts";
 import { Retained } from "./retained.ts";
 import { Rights } from "./rights.ts";
+import { FleetReader } from "./fleet_reader.ts";
+import type { Fleet } from "../../ports/mqtt_fleet.ts";
 import { Router } from "./router.ts";
 import type { Peer, Session, Will } from "./session.ts";
 import { SessionLog, STEPS_PER_CHECK } from "./session_log.ts";
@@ -96,6 +98,7 @@ export class AccountBroker {
   #bridges: Bridges | undefined;
   /** The configuration that {@link #configureBridges} has got, or is about to. */
   #bridgeSettings: object | undefined;
+  #fleet: FleetReader | undefined;
 
   constructor(deps: AccountDependencies, beginning: Beginning) {
     this.#deps = deps;
@@ -141,6 +144,10 @@ export class AccountBroker {
 
   get bridges(): readonly BridgeStatus[] {
     return this.#bridges?.statuses ?? [];
+  }
+
+  get fleet(): Fleet | undefined {
+    return this.#fleet?.fleet;
   }
 
   get sessions(): SessionView[] {
@@ -207,6 +214,7 @@ export class AccountBroker {
       this.#handlers?.sessions.ended.resume();
       if (parts?.expiry.isDue) this.#schedule(() => parts.expiry.run(this.#ready.sessions.all));
       this.#handlers?.statistics.maintain();
+      if (parts !== undefined && !this.#isClosed) this.#fleet = FleetReader.maintained(this.#fleet, parts);
     }
     if (parts !== undefined && isAdoptionDue(parts)) this.#schedule(() => adoptRetained(parts));
     if (parts !== undefined && isMergeDue(parts)) {
@@ -223,6 +231,7 @@ export class AccountBroker {
     for (const abort of this.#aborts) abort(new NotCommitted("busy", "the MQTT broker restarts"));
     this.#tap?.close();
     this.#bridges?.close();
+    this.#fleet?.close();
     this.#handlers?.parts.log.close();
     this.#handlers?.parts.captures.close();
     this.#handlers?.parts.subscriptions.close();

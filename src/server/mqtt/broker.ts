@@ -6,6 +6,7 @@ import { LimitedLog } from "../../ports/limited_log.ts";
 import type { Log } from "../../ports/log.ts";
 import { type Counters, type MqttStatus, NODE_TIMEOUT, type NodeLink } from "../../ports/mqtt.ts";
 import { type BridgeStatus, idleStatus } from "../../ports/mqtt_bridges.ts";
+import type { DeviceTroubles, Fleet } from "../../ports/mqtt_fleet.ts";
 import { StoreFailed } from "../../ports/store.ts";
 import type { AccountInspector, MqttInspector } from "../../ports/mqtt_inspection.ts";
 import { STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
@@ -106,6 +107,18 @@ export class Broker implements MqttInspector {
       accounts,
       bridges: this.#bridges,
     };
+  }
+
+  /** Absent on a follower, and without a `fleet` block. */
+  get fleet(): Fleet | undefined {
+    const settings = this.#stopServing && this.#deps.host.fleet;
+    const served = settings && this.#accounts.get(settings.account);
+    return settings &&
+      (served?.broker.fleet ?? { ...settings, hosts: [], isLoading: served !== undefined, isCut: false });
+  }
+
+  get troubles(): DeviceTroubles {
+    return this.#deps.host.troubles;
   }
 
   get #bridges(): BridgeStatus[] {
@@ -318,6 +331,7 @@ export class Broker implements MqttInspector {
     if (request.kind === "hello") return void this.#links.set(link, new Map());
     if (request.kind === "attached") return this.#closeUnattached(link);
     if (request.kind === "paused") return;
+    if (request.kind === "troubles") return this.troubles.heard(link.node, request.rows);
     const connections = this.#links.get(link);
     if (request.kind === "connect" || request.kind === "attach") this.#addPeer(link, request);
     if (request.kind === "forget") {

@@ -3,6 +3,7 @@ import type { ClusterClock } from "../../ports/clock.ts";
 import type { Journal } from "../../ports/journal.ts";
 import type { LimitedLog } from "../../ports/limited_log.ts";
 import type { Counters, MqttHost } from "../../ports/mqtt.ts";
+import type { ReportHost } from "../../ports/mqtt_fleet.ts";
 import type { BridgeCounters } from "../../ports/mqtt_bridges.ts";
 import type { Awaitable, Millis } from "../../protocol/units.ts";
 import type { Machine, StreamChannel } from "../../streaming/mod.ts";
@@ -29,6 +30,7 @@ export interface AccountDependencies {
   readonly memory: MemoryAdmission;
   readonly deliveries: DeliveryMemory;
   readonly problems: Pick<LimitedLog, "error" | "refusal">;
+  readonly reportHost?: ReportHost | undefined;
   readonly notice: (text: string) => void;
   readonly warn: (text: string) => void;
   readonly counters: Counters;

@@ -10,6 +10,7 @@ import { copyGoClusterTo } from "../../support/store/go_cluster_fixtures.ts";
 import { filesOf, goldenStore, writeFiles } from "../../support/jetstream/nats_server_stores.ts";
 import type { Scenario } from "../../support/scenario.ts";
 import { edgeHostWalkthrough } from "./edge_host.ts";
+import { leafHostWalkthrough } from "./leaf_host.ts";
 import { blocksOf } from "./page.ts";
 import { assertCannotManage, assertShopWorks } from "./permissions.ts";
 import { Reader, type ReaderOptions, requirePrograms } from "./reader.ts";
@@ -225,7 +226,8 @@ export const walkthroughs: readonly Walkthrough[] = [
     },
   },
   edgeHostWalkthrough(),
-  { page: "docs/edge.md", sections: ["Leaf nodes"] },
+  leafHostWalkthrough(),
+  { page: "docs/leaf-nodes.md", sections: ["The connection"] },
   {
     page: "docs/mqtt.md",
     sections: ["Start", "TLS and permissions per device"],

@@ -27,6 +27,32 @@ const alert = "StreamingProblem";
 
 const BRIDGE = 'bridges { hub { url: "mqtt://10.1.0.2", client_id: gw, out: t, max_packet_size: 1KB } }';
 
+const FLEET = 'fleet { status: "sites/+/status", offline_after: "30s" }';
+const DEVICES = `no_auth_user: a, authorization { users: [
+  { user: a, password: p }, { user: pump, password: p, permissions: { publish: "sensors.>" } }
+] }`;
+const PUMP = { username: "pump", password: "p" };
+
+/** The host "gw" reports these changes to its status in turn. */
+function ofHost(healthy: object, raised: object | string): FindingCase["run"] {
+  return async function* (site) {
+    const host = await site.connect("gw");
+    for (const change of [healthy, raised, healthy]) {
+      const status = typeof change === "string" ? change : JSON.stringify({ version: 1, online: true, ...change });
+      await host.publish("sites/gw/status", status, 1, { retain: true });
+      yield void await site.sleep(31_000);
+    }
+  };
+}
+
+/** A trouble ends 15 minutes after its last case. */
+function ofDevice(act: (site: MqttSite, isWrong: boolean) => Promise<unknown>): FindingCase["run"] {
+  return async function* (site) {
+    for (const isWrong of [false, true]) yield void await act(site, isWrong);
+    yield void await site.sleep(900_000);
+  };
+}
+
 async function startRemote(site: MqttSite): Promise<SiteNode> {
   const hub = await site.startApart("hub");
   await site.sleep(20_000);
@@ -375,6 +401,67 @@ export const FINDING_CASES: Record<FindingCode, FindingCase> = {
       yield void await admin(site.leader!, "session.rm", { client: "$bridge/hub" });
     },
   },
+  device_shared_id: {
+    alert,
+    remedy: /its own client id/,
+    run: ofDevice(async (site, isWrong) => {
+      for (let i = 0; i < (isWrong ? 4 : 2); i++) await site.connect("pump");
+    }),
+  },
+  device_denied_publish: {
+    config: DEVICES,
+    alert,
+    remedy: /acl_file/,
+    run: ofDevice(async (site, isWrong) =>
+      (await site.connect(`pump-${isWrong}`, PUMP, 4)).publish(isWrong ? "sensor/pump" : "sensors/pump", "1")
+    ),
+  },
+  device_oversized: {
+    config: "max_payload: 16KB",
+    alert,
+    remedy: /max_payload/,
+    run: ofDevice(async (site, isWrong) => {
+      const payload = "x".repeat(isWrong ? 100_000 : 100);
+      (await site.connect(`pump-${isWrong}`)).send({ cmd: "publish", topic: "t", payload, qos: 0 });
+    }),
+  },
+  device_refused_login: {
+    config: DEVICES,
+    remedy: /correct its password/,
+    run: ofDevice((site, isWrong) =>
+      site.leader!.tryConnect("pump", { ...PUMP, username: isWrong ? "other" : "pump" })
+    ),
+  },
+  device_failed_handshake: {
+    remedy: /its clock/,
+    async *run() {
+      const stranger = { account: "", client: "", user: "", topic: "", isKnown: false, count: 1 };
+      const trouble = { ...stranger, kind: "failed_handshake", host: "10.2.0.1", text: "unknown CA" };
+      const status = { accounts: [], bridges: [] };
+      for (const recent of [[], [trouble], []]) {
+        yield { mqtt: { status, troubles: { recent, totals: new Map() } } } as never;
+      }
+    },
+  },
+  host_offline: {
+    mqtt: FLEET,
+    alert: "StreamingHostOffline",
+    remedy: /retained rm/,
+    run: ofHost({}, { online: false }),
+  },
+  host_behind: {
+    mqtt: FLEET,
+    alert: "StreamingHostBehind",
+    remedy: /backlogs shrink/,
+    run: ofHost({ oldest_seconds: 299 }, { oldest_seconds: 300 }),
+  },
+  host_problem: {
+    mqtt: FLEET,
+    alert: "StreamingHostProblem",
+    remedy: /on such a host/,
+    run: ofHost({}, { findings: [{ code: "disk_low" }] }),
+  },
+  host_unreadable: { mqtt: FLEET, remedy: /Publish nothing else/, run: ofHost({}, "up") },
   limit_near: {
     alert,
     remedy: /"nats stream edit S --max-msgs 20"/,

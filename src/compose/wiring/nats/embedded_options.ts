@@ -178,7 +178,7 @@ function webSocketOf(nats: NatsOptions, system: System): EmbeddedNatsOptions["we
 
 function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system: System): EmbeddedNatsOptions["mqtt"] {
   if (nats.mqtt === undefined || !hasBroker(nats)) return undefined;
-  const { port, tls, tlsListen, bridges = [], passwords: _, ...settings } = nats.mqtt;
+  const { port, tls, tlsListen, bridges = [], fleet, passwords: _, ...settings } = nats.mqtt;
   const secured = clientTlsOf(tls, false, system);
   const tlsPort = tlsListen &&
     { ...tlsListen, port: portOf(tlsListen.port), authorization: loginsOf(nats, "MQTT_TLS") };
@@ -188,6 +188,8 @@ function mqttOf({ nats, streaming }: Pick<Options, "nats" | "streaming">, system
     ...{ ...settings, port: portOf(port), group: clusterId },
     ...given({ tls: secured, tlsPort, node: node || undefined }),
     ...port === 0 && { hasNoPort: true },
+    ...fleet &&
+      { fleet: { ...fleet, account: accountOfBridge(nats, { account: fleet.account || (settings.account ?? "") }) } },
     bridges: bridges.map(({ tls, alpn, proxy, ...bridge }) => ({
       ...{ ...bridge, account: accountOfBridge(nats, bridge) },
       ...given({ tls: tls && { ...routeTlsOf(tls, system), ...given({ alpn }) }, proxy: proxyOf(proxy) }),

@@ -184,6 +184,7 @@ export class AcceptedLeaf extends Leaf {
     const rules = permissions?.rules;
     const isSystemAccount = account.name === this.server.options.systemAccount;
     this.write(this.#port.hello(this, { account: account.name, isSystemAccount, rules }));
+    this.server.log.notice(`${this} - Leafnode has joined account: ${account.name}${this.peerText}`);
     const own = ownSubjects(this.server.cluster, account.sharesJetStream);
     this.join({
       account,

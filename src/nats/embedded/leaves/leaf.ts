@@ -460,7 +460,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
 
   protected override left(reason: string): void {
     const { account } = this;
-    this.logClose(`${this} - Leafnode connection closed: ${reason} account: ${this.accountName}`);
+    this.logClose(`${this} - Leafnode connection closed: ${reason} account: ${this.accountName}${this.peerText}`);
     if (account !== undefined) {
       account.count(-1, -1);
       account.watchers.delete(this.#told);
@@ -468,6 +468,14 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     this.#keepalive.stop();
     this.#wanted.clear(this.server.clock);
     this.board.closed(this, reason);
+  }
+
+  /** Ends a line of the log. A server without a name has a random one, so its domain says more. */
+  protected get peerText(): string {
+    const names = Object.entries({ remote: this.remoteName, domain: this.remoteDomain }).filter(([, name]) =>
+      name !== ""
+    );
+    return names.map(([key, name]) => `, ${key}: ${JSON.stringify(name.slice(0, 128))}`).join("");
   }
 
   protected logClose(text: string): void {

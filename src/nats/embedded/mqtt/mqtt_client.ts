@@ -1,4 +1,5 @@
 /** An MQTT client from CONNECT to its close. It logs in like a NATS client, and then claims its session from the broker. */
+import type { TroubleKind } from "../../../protocol/monitoring/device_troubles.ts";
 import type { Connection } from "../../../ports/network.ts";
 import {
   type ConnectPacket,
@@ -26,6 +27,7 @@ import { type Logins, storedLoginOf } from "./logins.ts";
 import { MqttTransport, NO_BROKER } from "./mqtt_transport.ts";
 import { Publishes } from "./publishes.ts";
 import { admitMessage, mayPublish, type Refusal } from "./rights.ts";
+import type { Troubles } from "./troubles.ts";
 import type { Uplink } from "./uplink.ts";
 
 /** The unacknowledged deliveries have at most this size, and less if it would make the client a slow consumer. */
@@ -35,11 +37,14 @@ const BUFFERS: BufferSizes = { ...CLIENT_BUFFERS, first: 256 };
 /** The longest wait for a turn at the broker. Most clients give up earlier, and another login would cost more. */
 const QUEUE_TIMEOUT: Millis = 60_000;
 const TAKEN_OVER = "another connection has the same client id";
+const SHARED_ID = "several devices keep taking this client id from each other: give each its own";
+const NO_USER_NAME: Refusal = { reason: Reason.notAuthorized, text: "use_username_as_clientid needs a user name" };
 
 export type ClientPort = Established["port"] & {
   readonly uplink: Uplink;
   readonly logins: Logins;
   readonly connects: ConnectQueue;
+  readonly troubles: Troubles;
   uniqueId(): string;
 };
 
@@ -72,8 +77,23 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     if (event.kind === "release") return this.#handlers?.deliveries.release(event.sequence, event.id);
     if (event.kind === "drain") return void this.#handlers?.deliveries.drain();
     const { reason, text = reason === Reason.takenOver ? TAKEN_OVER : "its session has ended" } = event;
+    if (reason === Reason.takenOver && this.#troubled("shared_id", "")) this.server.log.warn(`${this} - ${SHARED_ID}`);
     // DISCONNECT has no code for an unavailable server.
     this.disconnect({ reason: this.isAccepted && reason === Reason.unavailable ? Reason.busy : reason, text });
+  }
+
+  override report(refusal: Refusal): void {
+    const { reason, text, topic } = refusal;
+    if (reason === Reason.tooLarge) this.#troubled("oversized", text, topic);
+    else if (reason === Reason.notAuthorized && topic !== undefined && this.isAccepted) {
+      this.#troubled("denied_publish", text, topic);
+    }
+    super.report(refusal);
+  }
+
+  override refuse(): void {
+    if (!this.closed && this.connected) this.#troubled("refused_login", "");
+    super.refuse();
   }
 
   brokerChanged(): void {
@@ -153,6 +173,10 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     void this.logIn((admission) => {
       if (this.closed) return;
       if (admission === undefined) return this.refuse();
+      if (this.#port.options.usesUserAsClientId === true) {
+        if (admission.user === "") return this.disconnect(NO_USER_NAME);
+        this.mqttClientId = admission.user;
+      }
       this.enter(admission);
       if (!this.closed) this.#awaitTurn(packet, storedLoginOf(admission, this.connection));
     });
@@ -215,7 +239,8 @@ export class MqttClient extends MqttTransport implements RequestOwner {
   #accepted(packet: ConnectPacket, { reasons: [reason = Reason.success], text = "", filters }: Reply): void {
     if (isFailure(reason)) return this.disconnect({ reason, text });
     const { options } = this.#port;
-    const own = { clientId: this.mqttClientId, maxPayload: this.limits.maxPayload };
+    // Only a client without an id may be told one.
+    const own = { clientId: packet.clientId || this.mqttClientId, maxPayload: this.limits.maxPayload };
     const properties = packet.version === 5 ? connackProperties(packet, options, own) : [];
     this.write(encodeConnack(packet.version, reason, filters !== undefined, properties));
     this.isAccepted = true;
@@ -238,6 +263,21 @@ export class MqttClient extends MqttTransport implements RequestOwner {
     this.hasDisconnected = true;
     const expiry = sessionExpiry === undefined ? undefined : sessionExpiryOf(sessionExpiry, this.#port.options);
     requests.close(reason !== Reason.success, expiry, () => this.close("Client Closed", true));
+  }
+
+  /** Returns whether the trouble is new. */
+  #troubled(kind: TroubleKind, text: string, topic = ""): boolean {
+    const isAdmitted = this.isAccepted && kind !== "refused_login";
+    return this.#port.troubles.add({
+      kind,
+      text,
+      topic,
+      account: isAdmitted ? this.account.name : "",
+      client: this.mqttClientId,
+      user: isAdmitted ? this.user : this.request.user,
+      host: this.connection.remote.host,
+      isKnown: isAdmitted,
+    });
   }
 
   /** Before CONNACK the broker would ignore the request. */

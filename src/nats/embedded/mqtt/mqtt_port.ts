@@ -2,8 +2,15 @@
 import { type Cancel, sleep } from "../../../ports/clock.ts";
 import type { AccountTap, MqttHost, NatsPublishHandler, NodeListener } from "../../../ports/mqtt.ts";
 import type { SessionRights } from "../../../ports/mqtt_rights.ts";
+import type { FleetSettings } from "../../../ports/mqtt_fleet.ts";
 import type { Dialing } from "../../../ports/mqtt_bridges.ts";
-import { type Address, type Connection, type Listener, NetworkFailed } from "../../../ports/network.ts";
+import {
+  type Address,
+  type Connection,
+  GoneBeforeHandshake,
+  type Listener,
+  NetworkFailed,
+} from "../../../ports/network.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { BridgeUrl } from "../../../protocol/bridge_settings.ts";
 import { hostPort } from "../../../protocol/addresses.ts";
@@ -32,6 +39,7 @@ import { Names } from "./names.ts";
 import { NodeChannel, TICK } from "./node_channel.ts";
 import { PublishService } from "./publish_service.ts";
 import { Tap } from "./tap.ts";
+import { Troubles } from "./troubles.ts";
 import { Uplink } from "./uplink.ts";
 import { memoryOfConnection, NO_MEMORY_TO_CONNECT } from "../sessions/mod.ts";
 
@@ -62,6 +70,7 @@ export class MqttPort implements MqttHost, ClientPort {
   readonly connects = new ConnectQueue();
   readonly uplink: Uplink;
   readonly kept: KeptDeliveries;
+  readonly troubles: Troubles;
   dropped = 0;
   logins: Logins;
   rightsVersion = 0;
@@ -77,6 +86,7 @@ export class MqttPort implements MqttHost, ClientPort {
     const { server, server: { clock, delivery, limits, serverId } } = deps;
     this.#deps = deps;
     this.kept = new KeptDeliveries(server.memory);
+    this.troubles = new Troubles(clock);
     this.logins = this.#currentLogins();
     const { group, node = serverId } = this.options;
     this.#channel = server.options.cluster &&
@@ -108,6 +118,10 @@ export class MqttPort implements MqttHost, ClientPort {
 
   get bridges(): readonly BridgeOptions[] {
     return this.options.bridges ?? NO_BRIDGES;
+  }
+
+  get fleet(): FleetSettings | undefined {
+    return this.options.fleet;
   }
 
   get random(): Random {
@@ -270,9 +284,20 @@ export class MqttPort implements MqttHost, ClientPort {
     else if (!this.#rate.admits(tls.connectionRateLimit ?? 0)) void connection.close();
     else {
       await this.acceptor.handshakes.admit(connection);
-      this.accept(await secure(connection, { network, handshakes, tls }));
+      this.accept(
+        await secure(connection, { network, handshakes, tls }).catch((error) => this.#failed(connection, error)),
+      );
     }
     return undefined;
+  }
+
+  /** A health check that only connects is no trouble. */
+  #failed({ remote: { host } }: Connection, error: unknown): never {
+    if (error instanceof NetworkFailed && !(error instanceof GoneBeforeHandshake)) {
+      const unknown = { account: "", client: "", user: "", topic: "", isKnown: false };
+      this.troubles.add({ kind: "failed_handshake", host, text: error.message, ...unknown });
+    }
+    throw error;
   }
 
   #currentLogins(): Logins {
@@ -286,6 +311,8 @@ export class MqttPort implements MqttHost, ClientPort {
       this.#tickLater();
       this.#links?.tick();
       this.uplink.tick();
+      const rows = this.#links === undefined && this.#channel !== undefined ? this.troubles.takeReport() : undefined;
+      if (rows !== undefined) this.uplink.send({ kind: "troubles", rows });
     });
   }
 }

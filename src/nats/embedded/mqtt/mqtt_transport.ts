@@ -93,11 +93,12 @@ export abstract class MqttTransport extends Client implements DeadlineOwner {
     else this.disconnect({ reason: Reason.keepAliveTimeout, text: `no packet for ${this.#silenceMax / 1_000} s` });
   }
 
-  disconnect({ reason, text }: Refusal): void {
+  disconnect(refusal: Refusal): void {
     if (this.closed) return;
+    const { reason, text } = refusal;
     const closeReason = CLOSE_REASONS.get(reason) ?? "Protocol Violation";
     if (reason === Reason.takenOver || reason === Reason.keepAliveTimeout) this.server.log.debug(`${this} - ${text}`);
-    else this.report({ reason, text });
+    else this.report(refusal);
     this.#tell(reason, text);
     super.close(closeReason, true);
   }

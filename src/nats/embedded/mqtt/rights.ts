@@ -30,6 +30,8 @@ const HEADER_GROWTH = 16;
 export interface Refusal {
   readonly reason: number;
   readonly text: string;
+  /** Set if a message is refused. */
+  readonly topic?: string;
 }
 
 type User = Pick<Client, "permissions" | "account" | "limits" | "server">;
@@ -141,7 +143,7 @@ function fits(message: MqttMessage, maxPayload: number): boolean {
 }
 
 function refusal(reason: number, { topic }: Name, text: string): Refusal {
-  return { reason, text: `the topic ${shown(textOf(topic))} ${text}` };
+  return { reason, text: `the topic ${shown(textOf(topic))} ${text}`, topic: textOf(topic) };
 }
 
 function shown(text: string): string {

@@ -157,8 +157,8 @@ function showDetails(name = "", facts = {}) {
 
 function emptyText({ stream, tabs, leader }, list, query) {
   if (list === "live") return "";
-  if (["sessions", "retained", "bridges"].includes(list) && leader !== "here") {
-    return "Unknown here: only the leader has the MQTT sessions and retained messages, and the bridges.";
+  if (["sessions", "retained", "bridges", "hosts"].includes(list) && leader !== "here") {
+    return "Unknown here: only the leader has the MQTT sessions and retained messages, the bridges and the hosts.";
   }
   if (leader === "elsewhere" && query.get("state")) return "Unknown here: only the leader knows all states.";
   const noun = { objects: "object stores", leaves: "leaf nodes", retained: "retained messages" }[list] ?? list;

@@ -12,6 +12,13 @@ function bridgeState({ state, error, obstacles }) {
   return obstacles.length === 0 ? noted(state, "", "ok") : noted("blocked", obstacles.join(" "), "warning");
 }
 
+function hostState({ state, age_seconds: seconds, findings }) {
+  if (state === "offline") return noted(state, `for ${duration(seconds * 1e9)}`, "warning");
+  return noted(state, findings.map(({ code, cause }) => cause || code).join(" "), state === "ok" ? "ok" : "warning");
+}
+
+const ifKnown = (value, format) => value === undefined ? "" : format(value);
+
 const STATE_NAMES = new Map([["unasked", "no requests"], ["full", "in-flight limit"], [
   "redelivery_due",
   "redelivering",
@@ -229,6 +236,15 @@ export const COLUMNS = {
     ["Sent", "", (row) => count(row.sent)],
     ["Received", "", (row) => count(row.received)],
     ["Dropped", "", (row) => count(row.dropped)],
+  ],
+  hosts: [
+    ["Host", "name", (row) => row.name, "name"],
+    ["State", "", hostState, "wide"],
+    ["Backlog", "", (row) => ifKnown(row.backlog, count)],
+    ["Devices", "", (row) => ifKnown(row.devices, count)],
+    ["Free disk", "", (row) => ifKnown(row.disk_free, size)],
+    ["Memory", "", (row) => ifKnown(row.memory, size)],
+    ["Release", "", (row) => row.release],
   ],
   retained: [["Account", "name", (row) => row.account, "name"], ["Retained messages", "", (row) => count(row.msgs)]],
   channels: [

@@ -4,7 +4,7 @@ import { byId, count, hasChanged, make, setText } from "./status_text.js";
 
 const GROUPS = [
   ["JetStream", { streams: "Streams", consumers: "Consumers", buckets: "Buckets", objects: "Object stores" }],
-  ["MQTT", { sessions: "Sessions", retained: "Retained", bridges: "Bridges" }],
+  ["MQTT", { sessions: "Sessions", retained: "Retained", bridges: "Bridges", hosts: "Hosts" }],
   ["STAN", { channels: "Channels", subscriptions: "Subscriptions", clients: "Clients" }],
   ["Connections", { connections: "Clients", leaves: "Leaf nodes" }],
   ["Live", { live: "NATS subjects", "live?mqtt=1": "MQTT topics" }],

@@ -45,6 +45,10 @@ export class Bridge {
       ...{ ...broker, settings, session, counters },
       dropped: (why: BridgeProblem, count = 1) => this.#dropped(why, count),
       warn: (text: string) => parts.warn(`${this.#label}: ${text}`),
+      backlog: () => {
+        const { backlog: count, oldestAge } = this.status;
+        return { count, oldestAge };
+      },
     };
     this.settings = settings;
     this.#state = {

@@ -25,6 +25,8 @@ export interface BridgeContext extends BridgeBroker {
   /** Counts and logs lost messages. */
   dropped(why: BridgeProblem, count?: number): void;
   warn(text: string): void;
+  /** The messages that wait in its queue and its streams. */
+  backlog(): { readonly count: number; readonly oldestAge: Millis };
 }
 
 /** The terms of one connection. */
@@ -32,6 +34,8 @@ export interface Terms {
   readonly version: 4 | 5;
   readonly qos: 1 | 2;
   readonly window: number;
+  /** Whether the remote's receive maximum has room for the status beside the window. */
+  readonly hasSpareSlot: boolean;
   readonly maxPacketSize: number;
   readonly hasRetain: boolean;
   /** Whether the remote has kept the session. */

@@ -21,6 +21,7 @@ import { Peer } from "../session.ts";
 import { type BridgeContext, type Obstacle, shownTopic, type Terms } from "./context.ts";
 import { Receiver } from "./receiver.ts";
 import { Sender, type SendState } from "./sender.ts";
+import { offlineStatus, StatusSender } from "./status_sender.ts";
 import { Wire, type WireOwner } from "./wire.ts";
 
 const CONNACK_TIMEOUT: Millis = 30_000;
@@ -59,6 +60,7 @@ export class Line implements WireOwner {
   #peer: Peer | undefined;
   #sender: Sender | undefined;
   #receiver: Receiver | undefined;
+  #status: StatusSender | undefined;
   #end: LineEnd | undefined;
   #farewell: Verdict | undefined;
   /** The remote filters whose SUBSCRIBE or UNSUBSCRIBE has no reply yet, by packet identifier. */
@@ -90,17 +92,23 @@ export class Line implements WireOwner {
   }
 
   get obstacles(): BridgeProblem[] {
+    const ofStatus = this.#status?.problem;
     return [...this.#refused].map(([filter, verdict]) => ({
       cause: `The remote refuses its subscription to ${shownTopic(filter)}: ${verdictText(verdict)}.`,
       remedy: "Let the bridge's user subscribe to that filter at the remote.",
-    }));
+    })).concat(ofStatus ?? []);
   }
 
   /** Resolves when the connection has ended. */
   async run(): Promise<LineEnd> {
     const { settings, parts, sessions, session } = this.#context;
     const limits = { receiveMaximum: BRIDGE_WINDOW_MAX, maxPacketSize: parts.host.maxPacketSize };
-    this.#wire.send(encodeConnect(this.#version, { ...settings, ...limits, keepAlive: settings.keepAlive / 1_000 }));
+    const will = settings.status === undefined
+      ? undefined
+      : { topic: settings.status, payload: offlineStatus(this.#context) };
+    this.#wire.send(
+      encodeConnect(this.#version, { ...settings, ...limits, will, keepAlive: settings.keepAlive / 1_000 }),
+    );
     const { cause, isByRemote } = await this.#wire.run(this);
     if (isByRemote) this.#sender?.endedByRemote(this.#farewell);
     // The acks that have arrived are earlier tasks.
@@ -132,6 +140,7 @@ export class Line implements WireOwner {
     if (this.#receiver?.isRefusing === false && now - this.#began > REPEAT_TIMEOUT) this.#state.receiving.clear();
     this.#wire.maintain(this);
     this.#sender?.maintain();
+    this.#status?.maintain();
     if (this.#refused.size > 0 && this.#requested.size === 0 && now - this.#subscribedAt >= SUBSCRIBE_RETRY) {
       this.#subscribe([...this.#refused.keys()], []);
     }
@@ -155,6 +164,9 @@ export class Line implements WireOwner {
       case PacketType.unsuback:
         return this.#subscribed(packet);
       default:
+        if (packet.type === PacketType.puback && packet.id === this.#status?.id) {
+          return this.#status.acknowledged(packet);
+        }
         return sender.acknowledged(packet);
     }
   }
@@ -202,6 +214,10 @@ export class Line implements WireOwner {
     this.#sender = new Sender(this.#context, this.#state.sending, terms, this.#wire, peer);
     const receiver = this.#receiver = new Receiver(this.#context, this.#state.receiving, terms, this.#wire, peer);
     parts.schedule(() => this.#wire.isClosed ? undefined : sessions.bindBridge(session, peer));
+    if (settings.status !== undefined) {
+      const line = { terms, wire: this.#wire, unusedId: () => this.#unusedId() };
+      this.#status = new StatusSender(this.#context, settings.status, line);
+    }
     if (!terms.isPresent) receiver.forgetReceipts();
     // With MQTT 3.1.1 each SUBSCRIBE makes the remote send its retained messages again.
     if (terms.isPresent && this.#wasSubscribed && terms.version === 4) return void (this.#state.isSubscribed = true);
@@ -219,7 +235,7 @@ export class Line implements WireOwner {
   #subscribe(wanted: readonly string[], unwanted: readonly string[]): void {
     this.#subscribedAt = this.#context.parts.clock.now();
     for (const [i, filter] of [...unwanted, ...wanted].entries()) {
-      const id = this.#sender?.unusedId(this.#requested) ?? 1;
+      const id = this.#unusedId();
       this.#requested.set(id, filter);
       this.#wire.send(
         i < unwanted.length
@@ -227,6 +243,10 @@ export class Line implements WireOwner {
           : encodeSubscribe(this.#version, id, filter, this.terms?.qos ?? 1),
       );
     }
+  }
+
+  #unusedId(): number {
+    return this.#sender?.unusedId({ has: (id) => this.#requested.has(id) || id === this.#status?.id }) ?? 1;
   }
 
   #subscribed(reply: Verdict & { readonly type: number; readonly id: number }): void {
@@ -275,10 +295,12 @@ function refusalOf(connack: Connack, settings: BridgeSettings, version: 4 | 5): 
 function termsOf(connack: Connack, settings: BridgeSettings, version: 4 | 5): Terms {
   const { isPresent, hasRetain, maxQos } = connack;
   const highest = version === 4 ? settings.qos ?? 1 : maxQos === 2 ? 2 : 1;
+  const hasSpareSlot = settings.status !== undefined && connack.receiveMaximum > 1;
+  const receiveMaximum = connack.receiveMaximum - Number(hasSpareSlot);
   return {
-    ...{ version, isPresent, hasRetain },
+    ...{ version, isPresent, hasRetain, hasSpareSlot },
     qos: settings.qos === 1 ? 1 : highest,
-    window: Math.min(connack.receiveMaximum, settings.maxInFlight ?? (version === 4 ? OLD_WINDOW : BRIDGE_WINDOW_MAX)),
+    window: Math.min(receiveMaximum, settings.maxInFlight ?? (version === 4 ? OLD_WINDOW : BRIDGE_WINDOW_MAX)),
     maxPacketSize: Math.min(connack.maxPacketSize, settings.maxPacketSize ?? Infinity),
     mayHoldIds: isPresent && highest === 2,
   };

@@ -90,8 +90,8 @@ export class Sender {
     return this.#inFlight.values().find(({ awaits }) => awaits !== PacketType.pubrel)?.size ?? 0;
   }
 
-  /** Returns a packet identifier for a SUBSCRIBE: one that the next deliveries will not have. */
-  unusedId(taken: ReadonlyMap<number, unknown>): number {
+  /** Returns a packet identifier for a SUBSCRIBE or a status: one that the next deliveries will not have. */
+  unusedId(taken: Pick<ReadonlySet<number>, "has">): number {
     const { parts: { log }, session: { queue } } = this.#context;
     let place = (log.index.subject(queue.entrySubject)?.first ?? log.next) + (PACKET_ID_MAX >> 1);
     while (this.#inFlight.has(packetIdOf(place)) || taken.has(packetIdOf(place))) place++;
