@@ -1,4 +1,5 @@
 /** Serves one server's monitoring pages, including those of the embedded NATS server, from start-up to shutdown. */
+import type { HealthProblems } from "../ports/journal.ts";
 import { BUILD, type Options, RELEASE, VERSION } from "../config/mod.ts";
 import type { Diagnosis, DiagnosisScope } from "../protocol/monitoring/diagnosis.ts";
 import { isUpgradePending } from "../protocol/features.ts";
@@ -258,7 +259,7 @@ export class Monitoring {
       streaming: server?.machine.state ?? emptyState(),
       stores: server?.recorder.channels ?? new Map(),
       losses: server?.losses ?? [],
-      problems: server?.health.present ?? { failure: this.#lifecycle.offline?.description ?? "", warnings: [] },
+      problems: server?.health.present ?? problemsBeforeStart(this.#lifecycle.offline?.description),
       places: server?.health.places ?? [],
       startupProblems: this.startupProblems.all,
       declaring: this.#lifecycle.declaring,
@@ -282,4 +283,9 @@ export class Monitoring {
 
 function unavailable(error: string, query: URLSearchParams): Page {
   return jsonPage({ status: "unavailable", error }, query.get("callback"), "", 503);
+}
+
+function problemsBeforeStart(offline: string | undefined): HealthProblems {
+  if (offline === undefined) return { failure: "", warnings: [] };
+  return { failure: offline, warnings: [], details: [{ kind: "store_offline", text: offline }] };
 }

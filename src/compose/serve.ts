@@ -147,7 +147,7 @@ class Serving implements RunningServer {
     const misspelled = (options.process.misspelledKeys ?? []).map((text) => ({ level: "warning" as const, text }));
     this.#streaming.monitoring.startupProblems.report("keys", misspelled);
     const invalid = watchCertificates(options, this.#host.system);
-    const problems = () => invalid().map((text) => ({ level: "warning" as const, text }));
+    const problems = () => invalid().map((alarm) => ({ level: "warning" as const, ...alarm }));
     this.#streaming.monitoring.startupProblems.watch("certificates", problems);
   }
 

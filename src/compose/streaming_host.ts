@@ -1,4 +1,5 @@
 /** One streaming server with its store, from opening the store to closing it. The NATS server outlives it. */
+import type { Alarm } from "../protocol/monitoring/alarms.ts";
 import type { Options } from "../config/mod.ts";
 import type { MessageBus } from "../ports/message_bus.ts";
 import type { Seal } from "../ports/seal.ts";
@@ -61,8 +62,11 @@ export interface ProcessScope {
   readonly serve: (options: Options, host: Host) => Promise<RunningServer>;
 }
 
-const RESTORE_MODE = "the flag -restore_mode keeps declared streams, MQTT, WebSocket and leaf connections off";
-const LAME_DUCK = "lame duck mode is closing the clients before a stop";
+const RESTORE_MODE: Alarm = {
+  kind: "restore_mode",
+  text: "the flag -restore_mode keeps declared streams, MQTT, WebSocket and leaf connections off",
+};
+const LAME_DUCK: Alarm = { kind: "lame_duck", text: "lame duck mode is closing the clients before a stop" };
 
 export class StreamingHost {
   readonly options: Options;
@@ -339,7 +343,7 @@ export class StreamingHost {
         settingDigests: () => this.settingDigests,
         restoreEnded: () => void this.#jetstream.applyDeclarations(),
         diagnose: (scope) => this.monitoring.diagnose(scope),
-        ...await this.#jetstream.load(nats),
+        ...await this.#jetstream.load(nats, (account) => this.monitoring.reportHost(account)),
         claimStore: async (recovered) => {
           await nats.serveOwner?.(ownerOf(recovered, this.lifecycle));
           await this.#import?.prepare(nats, recovered);
@@ -391,14 +395,21 @@ export class StreamingHost {
   }
 
   /** A follower sends its configuration problems to the leader as alarms. */
-  #processWarnings(isLeading: boolean): string[] {
+  #processWarnings(isLeading: boolean): Alarm[] {
     const isFollower = this.options.streaming.cluster.clustered && !isLeading;
     const { count = 0, limit = 0 } = this.lifecycle.nats?.clientUsage?.() ?? {};
     return [
-      ...limit > 0 && count >= NEAR * limit ? [`the clients are near max_connections (${limit})`] : [],
+      ...limit > 0 && count >= NEAR * limit
+        ? [{ kind: "connections_near" as const, text: `the clients are near max_connections (${limit})` }]
+        : [],
       ...this.options.process.restoreMode === true ? [RESTORE_MODE] : [],
       ...this.isLameDuck ? [LAME_DUCK] : [],
-      ...isFollower ? this.monitoring.startupProblems.all.map(({ text }) => `configuration: ${text}`) : [],
+      ...isFollower
+        ? this.monitoring.startupProblems.all.map(({ kind = "configuration", text }) => ({
+          kind,
+          text: `configuration: ${text}`,
+        }))
+        : [],
     ];
   }
 }

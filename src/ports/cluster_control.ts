@@ -1,4 +1,5 @@
 /** What the journal of a cluster offers beyond committing operations. */
+import type { Alarm } from "../protocol/monitoring/alarms.ts";
 import type { Operation } from "../protocol/operations/operations.ts";
 import type { Outcome } from "../protocol/operations/outcomes.ts";
 import type { RequestKey } from "../protocol/operations/request_keys.ts";
@@ -130,6 +131,8 @@ export interface ClusterPage {
   readonly log_bytes: number;
   /** Problems for operators. Every node that is in contact with the leader shows the same. */
   readonly alarms: readonly string[];
+  /** The alarms and the failure with their kinds. Absent if there are none. */
+  readonly alarm_details?: readonly Alarm[];
   /** Only the leader compares the nodes' settings. Absent if they agree. */
   readonly differences?: readonly Difference[];
   /** Why clients are not served although there is a leader. */

@@ -1,4 +1,5 @@
 /** The state machine that a journal drives, and what a cluster needs to repair and transfer its state. */
+import type { Alarm } from "../protocol/monitoring/alarms.ts";
 import type { TimeReport } from "./clock.ts";
 import type { DeliveryFact, Operation } from "../protocol/operations/operations.ts";
 import type { Outcome } from "../protocol/operations/outcomes.ts";
@@ -129,6 +130,8 @@ export interface HealthProblems {
   /** Why clients are not served or nothing is stored; empty if the server works. */
   readonly failure: string;
   readonly warnings: readonly string[];
+  /** The failure and the warnings with their kinds. */
+  readonly details?: readonly Alarm[];
   /** By name, digests of the settings that the nodes of a cluster should share. */
   readonly settings?: Readonly<Record<string, string>>;
 }

@@ -1,4 +1,5 @@
 /** A node's cluster status for monitoring. */
+import type { Alarm } from "../protocol/monitoring/alarms.ts";
 import type { ClusterPage, Role } from "../ports/journal.ts";
 import type { MembershipAt, PeerStatus } from "./core/mod.ts";
 import type { RaftDirectory } from "./disk/mod.ts";
@@ -39,6 +40,7 @@ export interface RaftJournalStatus {
   readonly different: readonly string[];
   /** Problems for operators. */
   readonly alarms: readonly string[];
+  readonly details: readonly Alarm[];
   readonly differences: readonly Difference[];
   readonly failure: string;
   /** The members that do not respond to the leader, with the seconds since their last contact. */
@@ -77,7 +79,7 @@ export function statusOf(
     peers,
     different,
     differences: running?.alarms.differences ?? [],
-    ...(running?.alarms.present ?? { alarms: [], failure: "", silent: [] }),
+    ...(running?.alarms.present ?? { alarms: [], details: [], failure: "", silent: [] }),
   };
 }
 
@@ -108,6 +110,7 @@ export function describe(status: RaftJournalStatus): ClusterPage {
     snapshot_index: status.snapshotIndex,
     log_bytes: status.logBytes,
     alarms: status.alarms,
+    ...status.details.length > 0 && { alarm_details: status.details },
     ...status.differences.length > 0 && { differences: status.differences },
     ...(status.failure === "" ? {} : { failure: status.failure }),
   };

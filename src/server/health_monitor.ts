@@ -9,6 +9,7 @@ import { LEAF_REPLY_TIMEOUT, type LeafLinks, type LeafRemoteState } from "../por
 import { type Store, StoreFailed } from "../ports/store.ts";
 import { fits, isLow as isLowOnRoom, type Room } from "../protocol/disk_budget.ts";
 import { formatBytes } from "../protocol/measures.ts";
+import type { Alarm, AlarmKind } from "../protocol/monitoring/alarms.ts";
 import type { Millis } from "../protocol/units.ts";
 import {
   Agenda,
@@ -41,13 +42,13 @@ export interface HealthDependencies {
   readonly clock: Clock;
   /** Empty on a standalone server. */
   readonly nodeId: string;
-  readonly memoryWarnings?: () => readonly string[];
+  readonly memoryWarnings?: () => readonly Alarm[];
   readonly places: () => readonly Place[];
   /** Whether the disks of the cluster admit messages of this size now. */
   readonly hasSpaceFor: (bytes: number) => boolean;
   readonly leaves?: (() => LeafLinks | undefined) | undefined;
   readonly settingDigests?: (() => HealthProblems["settings"]) | undefined;
-  readonly processWarnings?: ((isLeading: boolean) => readonly string[]) | undefined;
+  readonly processWarnings?: ((isLeading: boolean) => readonly Alarm[]) | undefined;
 }
 
 /** Disk space is low when it is below both this share and `ENOUGH_BYTES`, or near the headroom. */
@@ -125,10 +126,17 @@ export class HealthMonitor {
 
   get present(): HealthProblems {
     const settings = this.#deps.settingDigests?.();
-    return { ...this.#problems, ...settings && { settings } };
+    const { failure, warnings } = this.#problems;
+    const details = failure === undefined ? warnings : [failure, ...warnings];
+    return {
+      failure: failure?.text ?? "",
+      warnings: warnings.map(({ text }) => text),
+      details,
+      ...settings && { settings },
+    };
   }
 
-  get #problems(): HealthProblems {
+  get #problems(): { readonly failure?: Alarm; readonly warnings: readonly Alarm[] } {
     const { refused, clock, machine, recorder } = this.#deps;
     const found = this.places;
     const full = found.find(isFull);
@@ -144,23 +152,29 @@ export class HealthMonitor {
     const letters = machine.leading && problem !== "" ? [problem] : [];
     const leaves = this.#deps.leaves?.();
     const links = leaves === undefined ? [] : [
-      ...leaves.remotes().flatMap(remoteText),
-      ...dropText(leaves, clock.now()),
-      ...sharedDomains(leaves.connections(), machine.state),
+      ...leaves.remotes().flatMap(remoteAlarm),
+      ...of("leaf_dropping", dropText(leaves, clock.now())),
+      ...of("leaf_shared_domain", sharedDomains(leaves.connections(), machine.state)),
     ];
     const memory = this.#deps.memoryWarnings?.() ?? [];
     const own = [
-      ...low,
-      ...this.#fillingText(found),
+      ...of("disk_low", low),
+      ...of("disk_filling", this.#fillingText(found)),
       ...memory,
       ...links,
       ...this.#deps.processWarnings?.(machine.leading) ?? [],
     ];
-    const warnings = [...own.map((text) => this.#named(text)), ...this.#missedText(), ...letters];
-    if (cause === "") return { failure: "", warnings };
+    const warnings = [
+      ...own.map((alarm) => this.#named(alarm)),
+      ...of("missed", this.#missedText()),
+      ...of("dead_letter_refused", letters),
+    ];
+    if (cause === "") return { warnings };
+    // The cause can be the operating system's text.
+    const kind = /no space/i.test(cause) ? "store_full" : "store_failed";
     // Followers refuse no publishes.
-    if (machine.leading) return { failure: this.#named(`Publishes are refused: ${cause}`), warnings };
-    return { failure: "", warnings: [this.#named(`Nothing can be stored: ${cause}`), ...warnings] };
+    if (machine.leading) return { failure: this.#named({ kind, text: `Publishes are refused: ${cause}` }), warnings };
+    return { warnings: [this.#named({ kind, text: `Nothing can be stored: ${cause}` }), ...warnings] };
   }
 
   /** The directories are often on one disk, so only the first is named. */
@@ -171,9 +185,10 @@ export class HealthMonitor {
     }).slice(0, 1);
   }
 
-  #named(text: string): string {
-    const { nodeId } = this.#deps;
-    return nodeId === "" ? text : `node ${JSON.stringify(nodeId)}: ${text.charAt(0).toLowerCase()}${text.slice(1)}`;
+  #named({ kind, text }: Alarm): Alarm {
+    const { nodeId: node } = this.#deps;
+    if (node === "") return { kind, text };
+    return { kind, text: `node ${JSON.stringify(node)}: ${text.charAt(0).toLowerCase()}${text.slice(1)}`, node };
   }
 
   /** Only the leader knows exactly what was delivered. */
@@ -222,9 +237,20 @@ function subscriberText({ channel, clientId, durableName, queueName }: Durable):
     : `consumer ${JSON.stringify(consumer.name)}`;
 }
 
-function remoteText({ name, account, error }: LeafRemoteState): string[] {
+function of(kind: AlarmKind, texts: readonly string[]): Alarm[] {
+  return texts.map((text) => ({ kind, text }));
+}
+
+/** The error can be the text of a hub or of the TLS library. It only selects the remedy. */
+function remoteAlarm({ name, account, error }: LeafRemoteState): Alarm[] {
+  if (error === undefined) return [];
   const remote = `the leaf remote ${JSON.stringify(name)} of account ${JSON.stringify(account)}`;
-  return error === undefined ? [] : [`${remote} is not connected: ${error}`];
+  const kind = /Loop detected/.test(error)
+    ? "leaf_loop"
+    : /TLS handshake error: .*certificate/.test(error)
+    ? "leaf_certificate"
+    : "leaf_disconnected";
+  return [{ kind, text: `${remote} is not connected: ${error}` }];
 }
 
 function dropText({ drops: { last } }: LeafLinks, now: Millis): string[] {

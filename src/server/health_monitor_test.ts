@@ -21,7 +21,7 @@ Deno.test("messages that were removed before delivery to a durable are reported 
   const deadLetters = { problem: "" };
   const watch = new HealthMonitor({ ...parts, deadLetters } as unknown as HealthDependencies);
   await watch.look();
-  assert.deepEqual(watch.present, { failure: "", warnings: [] });
+  assert.deepEqual(watch.present, { failure: "", warnings: [], details: [] });
 
   driver.publish(1);
   driver.evict(16);

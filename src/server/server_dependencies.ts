@@ -1,4 +1,5 @@
 /** A server's settings and dependencies. */
+import type { Alarm } from "../protocol/monitoring/alarms.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { DiskSpace } from "../ports/files.ts";
 import type { Journal } from "../ports/journal.ts";
@@ -52,7 +53,7 @@ export interface ServerDependencies {
   readonly administration?: (() => Awaitable<AdminModule>) | undefined;
   readonly leaves?: () => LeafLinks | undefined;
   /** The warnings about the process around this server. A follower's reach the leader. */
-  readonly processWarnings?: (isLeading: boolean) => readonly string[];
+  readonly processWarnings?: (isLeading: boolean) => readonly Alarm[];
   readonly settingDigests?: () => Readonly<Record<string, string>> | undefined;
   /** Called when a restore of streams has succeeded or failed. It may have deleted declared streams. */
   readonly restoreEnded?: () => void;

@@ -1,13 +1,14 @@
 /** `cluster`: shows and changes membership and leadership. */
 import type { ClusterPage } from "../../ports/journal.ts";
-import { kindOfAlarm } from "../../protocol/monitoring/alarm_kinds.ts";
+import { traitsOf } from "../../protocol/monitoring/alarms.ts";
+import { alarmOf } from "../../protocol/monitoring/older_alarms.ts";
 import { CommandFailed } from "../command.ts";
 import { type Invocation, operatorCommand, type Verb } from "./operator_command.ts";
 import { lines, shown, table } from "./table.ts";
 import { canStop } from "./restart_gate.ts";
 
 /** The part of the leader's reply that the table uses. `--json` prints all of it. */
-type ClusterView = Pick<ClusterPage, "leader" | "term" | "commit" | "members" | "alarms">;
+type ClusterView = Pick<ClusterPage, "leader" | "term" | "commit" | "members" | "alarms" | "alarm_details">;
 
 const FORCE = { force: "flag" } as const;
 
@@ -19,11 +20,12 @@ const info: Verb = {
   async run(call) {
     const cluster = await look(call);
     const { leader, term, commit, members, alarms } = cluster;
+    const low = alarms.map((text) => alarmOf(text, cluster.alarm_details)).filter((alarm) =>
+      traitsOf(alarm).code === "disk_low"
+    );
     const rows = members.map(({ id, voter, match = commit, state = "", disk = "ok", silent }) => {
       // A node reports low space as an alarm long before it has to give up its reserve.
-      const isLow = (alarm: string) =>
-        alarm.startsWith(`node ${JSON.stringify(id)}:`) && kindOfAlarm(alarm).code === "disk_low";
-      if (disk === "ok" && alarms.some(isLow)) disk = "low";
+      if (disk === "ok" && low.some(({ node }) => node === id)) disk = "low";
       const role = id === leader ? "leader" : voter ? "follower" : "learner";
       return [id, role, Math.max(0, commit - match), silent === undefined ? state : `silent for ${silent} s`, disk];
     });

@@ -2,6 +2,8 @@
 import { sleep } from "../../ports/clock.ts";
 import type { ClusterPage } from "../../ports/journal.ts";
 import type { Diagnosis, Finding, FindingCode } from "../../protocol/monitoring/diagnosis.ts";
+import { traitsOf } from "../../protocol/monitoring/alarms.ts";
+import { alarmOf } from "../../protocol/monitoring/older_alarms.ts";
 import { CommandFailed } from "../command.ts";
 import { RETRY_PAUSE, UNHEALTHY } from "./doctor.ts";
 import { durationOf, type Verb } from "./operator_command.ts";
@@ -28,7 +30,7 @@ export const canStop: Verb = {
 };
 
 export function reasonsToWait(
-  { members, alarms }: Pick<ClusterPage, "members" | "alarms">,
+  { members, alarms, alarm_details: details }: Pick<ClusterPage, "members" | "alarms" | "alarm_details">,
   findings: readonly Finding[],
 ): string[] {
   const voters = members.filter(({ voter }) => voter);
@@ -36,6 +38,6 @@ export function reasonsToWait(
     ...voters.length < 3 ? [`cluster: It needs 3 voters to keep its quorum, and has ${voters.length}.`] : [],
     ...findings.filter(({ code }) => BLOCKING.includes(code)).map(({ about, cause }) => `${about}: ${cause}`),
     ...voters.filter(({ disk }) => disk === "full").map(({ id }) => `node ${JSON.stringify(id)}: Its disk is full.`),
-    ...alarms.filter((text) => /^the state of node .* differs|^node ".*?": nothing can be stored/.test(text)),
+    ...alarms.filter((text) => traitsOf(alarmOf(text, details)).blocksRestart),
   ];
 }

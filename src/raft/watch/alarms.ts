@@ -4,6 +4,8 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { Replica } from "../../ports/journal.ts";
+import { type Alarm, type AlarmKind, isAlarmKind } from "../../protocol/monitoring/alarms.ts";
+import { alarmOf } from "../../protocol/monitoring/older_alarms.ts";
 import type { Millis } from "../../protocol/units.ts";
 import { type NodeId, type PeerStatus, votersOf } from "../core/mod.ts";
 import type { Discovery, Presence } from "../members/mod.ts";
@@ -20,6 +22,8 @@ export interface Findings {
   readonly alarms: readonly string[];
   /** Why the cluster stores nothing although it has a leader; empty if it works. */
   readonly failure: string;
+  /** The alarms and the failure with their kinds. */
+  readonly details: readonly Alarm[];
   /** The members that do not respond, with the seconds since their last contact. */
   readonly silent: readonly (readonly [id: NodeId, seconds: number])[];
   /** The digests of one node's settings. */
@@ -39,7 +43,7 @@ export interface AlarmDependencies {
   readonly losses: readonly string[];
 }
 
-const NOTHING: Findings = { alarms: [], failure: "", silent: [] };
+const NOTHING: Findings = { alarms: [], failure: "", details: [], silent: [] };
 /** The leader reports a member after this many ticks of silence. */
 const MISSED_TICKS = 500;
 /** Another node's report expires after this long. */
@@ -54,7 +58,7 @@ export class Alarms {
   readonly #reachability: Reachability;
   readonly #examinations: Examinations;
   /** The broken routes that the last examination has found. */
-  #cut: { readonly alarms: readonly string[]; readonly at: Millis } = { alarms: [], at: -Infinity };
+  #cut: { readonly alarms: readonly Alarm[]; readonly at: Millis } = { alarms: [], at: -Infinity };
   #told = "";
   #toldAt: Millis = -Infinity;
 
@@ -73,7 +77,7 @@ export class Alarms {
   /** Has the followers check their routes and hubs now. Returns `unresponsive`, and the voters that do not report. */
   async examine(unresponsive: Promise<readonly NodeId[]>): Promise<readonly NodeId[]> {
     const { absent, cut } = await this.#examinations.run(unresponsive);
-    this.#cut = { alarms: cut.map(([from, to]) => unreachableText(from, to)), at: this.#deps.clock.now() };
+    this.#cut = { alarms: cut.map(([from, to]) => unreachable(from, to)), at: this.#deps.clock.now() };
     return [...new Set([...await unresponsive, ...absent])];
   }
 
@@ -98,7 +102,9 @@ export class Alarms {
     const found = others.map((id) => this.#of(id));
     const leading = raft.leader === nodeId ? own : found[0]!;
     const alarms = [...new Set([...own.alarms, ...found.flatMap((each) => each.alarms)])];
-    return { alarms, failure: leading.failure, silent: leading.silent };
+    const { failure, silent } = leading;
+    const known = [own, ...found].flatMap(({ details }) => details);
+    return { alarms, failure, details: textsOf({ alarms, failure }).map((text) => alarmOf(text, known)), silent };
   }
 
   /** A node that lacks a setting, as one of an earlier release does, is not compared. */
@@ -124,12 +130,16 @@ export class Alarms {
     if (raft.leader === "") return "";
     if (clock.now() - this.#toldAt < TELLING_INTERVAL) return this.#told;
     this.#toldAt = clock.now();
-    const { alarms, ...rest } = raft.leader === nodeId ? this.present : { ...this.#own, failure: "", silent: [] };
+    const { alarms, details, ...rest } = raft.leader === nodeId
+      ? this.present
+      : { ...this.#own, failure: "", silent: [] };
     const isNothing = alarms.length === 0 && rest.failure === "" && rest.silent.length === 0 &&
       rest.settings === undefined;
     const { report } = this.#examinations;
     if (isNothing && report.asked === 0 && report.completed === 0) return this.#told = "";
-    return this.#told = JSON.stringify({ alarms: alarms.slice(0, ALARMS_MAX), ...rest, ...report });
+    const told = { alarms: alarms.slice(0, ALARMS_MAX), ...rest };
+    const kinds = textsOf(told).map((text) => alarmOf(text, details)).map(({ kind, node = "" }) => [kind, node]);
+    return this.#told = JSON.stringify({ ...told, ...kinds.length > 0 && { kinds }, ...report });
   }
 
   #of(id: NodeId): Findings {
@@ -140,27 +150,33 @@ export class Alarms {
   get #own(): Findings {
     const { clock, node, nodeId, replica, divergence, membershipWatch, clocks, losses } = this.#deps;
     const { leader, peers, membership } = node.raft.status();
-    const { failure, warnings, settings } = replica.troubles;
+    const { failure, warnings, details = [], settings } = replica.troubles;
     const lost = membershipWatch.lostState;
     // The leader compares all members' clocks with its own and announces the differences.
     const skews = leader === "" || leader === nodeId ? clocks.skewsFrom(nodeId) : [];
-    const unreachable = leader === "" || leader === nodeId ? [] : this.#reachability.unreachable;
+    const unreached = leader === "" || leader === nodeId ? [] : this.#reachability.unreachable;
+    const of = (kind: AlarmKind, texts: readonly string[]) => texts.map((text) => ({ kind, text }));
+    const found: Alarm[] = [
+      ...of("other", [...leader === "" ? ["no leader"] : [], ...lost === undefined ? [] : [lost]]),
+      ...of(
+        votersOf(membership.membership).length === 2 ? "two_voters" : "even_voters",
+        evenVotersWarning(membership.membership),
+      ),
+      ...divergence.different.map((id) =>
+        about(id, "state_differs", (name) => `the state of ${name} differs from the leader's`)
+      ),
+      ...peers.flatMap(peerAlarms),
+      ...unreached.map((id) => unreachable(nodeId, id)),
+      ...(leader === nodeId && clock.now() - this.#cut.at < LIFETIME ? this.#cut.alarms : []),
+      ...of("clocks_differ", skews),
+      ...(node.raft.distrustsLog
+        ? [about(nodeId, "log_distrusted", (name) => `${name} does not vote: its log may lack what it acknowledged`)]
+        : []),
+      ...of("other", losses),
+    ];
     return {
-      alarms: [
-        ...(leader === "" ? ["no leader"] : []),
-        ...(lost === undefined ? [] : [lost]),
-        ...evenVotersWarning(membership.membership),
-        ...divergence.different.map((id) => `the state of node ${JSON.stringify(id)} differs from the leader's`),
-        ...peers.flatMap(peerAlarms),
-        ...unreachable.map((id) => unreachableText(nodeId, id)),
-        ...(leader === nodeId && clock.now() - this.#cut.at < LIFETIME ? this.#cut.alarms : []),
-        ...skews,
-        ...(node.raft.distrustsLog
-          ? [`node ${JSON.stringify(nodeId)} does not vote: its log may lack what it acknowledged`]
-          : []),
-        ...losses,
-        ...warnings,
-      ],
+      alarms: [...found.map(({ text }) => text), ...warnings],
+      details: [...found, ...details],
       failure,
       settings,
       silent: peers.filter((peer) => silenceOf(peer) > 0).map((peer) => [peer.id, silenceOf(peer)]),
@@ -168,8 +184,21 @@ export class Alarms {
   }
 }
 
-function unreachableText(from: NodeId, to: NodeId): string {
-  return `node ${JSON.stringify(from)} cannot reach node ${JSON.stringify(to)}, although the leader can`;
+/** A report's `kinds` has one element for each of these texts, in this order. */
+function textsOf({ alarms, failure }: Pick<Findings, "alarms" | "failure">): string[] {
+  return failure === "" ? [...alarms] : [failure, ...alarms];
+}
+
+function about(node: NodeId, kind: AlarmKind, text: (name: string) => string): Alarm {
+  return { kind, text: text(`node ${JSON.stringify(node)}`), node };
+}
+
+function unreachable(from: NodeId, to: NodeId): Alarm {
+  return about(
+    from,
+    "route_down",
+    (name) => `${name} cannot reach node ${JSON.stringify(to)}, although the leader can`,
+  );
 }
 
 /** Returns the seconds since the member's last contact, or 0 if it responds normally. */
@@ -177,28 +206,36 @@ function silenceOf({ silentTicks }: PeerStatus): number {
   return silentTicks > MISSED_TICKS ? Math.round(silentTicks / 100) : 0;
 }
 
-function peerAlarms(peer: PeerStatus): string[] {
+function peerAlarms(peer: PeerStatus): Alarm[] {
   const { id, disk } = peer;
   const silence = silenceOf(peer);
+  const ofDisk = (name: string) => `the disk of ${name} is ${disk === "low" ? "almost full" : disk}`;
   return [
-    ...(silence > 0 ? [`node ${JSON.stringify(id)} has been silent for ${silence} s`] : []),
-    ...(disk === "ok" ? [] : [`the disk of node ${JSON.stringify(id)} is ${disk === "low" ? "almost full" : disk}`]),
+    ...(silence > 0 ? [about(id, "node_silent", (name) => `${name} has been silent for ${silence} s`)] : []),
+    ...(disk === "ok" ? [] : [about(id, disk === "slow" ? "disk_slow" : "disk_low", ofDisk)]),
   ];
 }
 
 /** Parses the report of another process, which may run another release. */
 function reportIn(text: string): Findings & { readonly examination: ExaminationReport } {
   try {
-    const { alarms, failure, silent, asked, completed, unheard, settings } = JSON.parse(text || "{}");
+    const { alarms, failure, kinds, silent, asked, completed, unheard, settings } = JSON.parse(text || "{}");
+    const texts = {
+      alarms: Array.isArray(alarms) ? alarms.slice(0, ALARMS_MAX).map(String) : [],
+      failure: typeof failure === "string" ? failure : "",
+    };
     return {
+      ...texts,
+      details: textsOf(texts).flatMap((text, i) => {
+        const [kind, node] = kinds?.[i] ?? [];
+        return isAlarmKind(kind) ? { kind, text, ...typeof node === "string" && node !== "" && { node } } : [];
+      }),
       examination: {
         asked: Number(asked) || 0,
         completed: Number(completed) || 0,
         unheard: Array.isArray(unheard) ? unheard.map(String) : [],
       },
-      alarms: Array.isArray(alarms) ? alarms.slice(0, ALARMS_MAX).map(String) : [],
       settings: { ...settings },
-      failure: typeof failure === "string" ? failure : "",
       silent: Array.isArray(silent) ? silent.map(([id, seconds]) => [String(id), Number(seconds)]) : [],
     };
   } catch {

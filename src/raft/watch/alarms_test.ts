@@ -33,7 +33,8 @@ Deno.test("a leader announces its own findings and the members' recent ones", as
   ];
   await clock.advance(5000);
   const expected = { alarms: [...own, "of b"], failure: "stuck", silent: [["c", 5]] };
-  assert.deepEqual(JSON.parse(alarms.told), { ...expected, asked: 0, completed: 0, unheard: [] });
+  const { kinds: _, ...told } = JSON.parse(alarms.told);
+  assert.deepEqual(told, { ...expected, asked: 0, completed: 0, unheard: [] });
   await clock.advance(1);
   assert.deepEqual(alarms.present.alarms, own);
   await clock.advance(498);
@@ -48,10 +49,11 @@ Deno.test("a follower shows the leader's findings, and reports only its own", as
   troubles.failure = "own";
   hear("b", { alarms: ["of b"], failure: "stuck", silent: [["c", 9]] });
   assert.deepEqual([alarms.told, discovery.surveys], ["", []]);
-  assert.deepEqual(alarms.present, { alarms: ["of b"], failure: "stuck", silent: [["c", 9]] });
+  const details = ["stuck", "of b"].map((text) => ({ kind: "other", text }));
+  assert.deepEqual(alarms.present, { alarms: ["of b"], failure: "stuck", details, silent: [["c", 9]] });
   for (const malformed of [null, { alarms: 1, failure: 2, silent: 3 }]) {
     hear("b", malformed);
-    assert.deepEqual(alarms.present, { alarms: [], failure: "", silent: [] });
+    assert.deepEqual(alarms.present, { alarms: [], failure: "", details: [], silent: [] });
   }
   for (let i = 0; i < 4; i++) await (hear("b", {}), clock.advance(1500));
   raft.distrustsLog = true;
@@ -63,6 +65,20 @@ Deno.test("a follower shows the leader's findings, and reports only its own", as
   ]);
   const leaderless = setUp("").alarms;
   assert.deepEqual([leaderless.present.alarms, leaderless.told], [["no leader"], ""]);
+});
+
+Deno.test("an alarm keeps its kind from a follower through the leader to another follower", () => {
+  const [reporter, leader, other] = [setUp("b"), setUp("a"), setUp("b")];
+  const alarm = { kind: "store_failed", text: "in words that no pattern knows", node: "c" };
+  const failure = { kind: "store_full", text: "stuck" };
+  Object.assign(reporter.troubles, { warnings: [alarm.text], details: [alarm] });
+  Object.assign(leader.troubles, { failure: failure.text, details: [failure] });
+  leader.hear("c", JSON.parse(reporter.alarms.told));
+  // A node of release 1.7 sends texts alone.
+  const older = { kind: "log_distrusted", text: 'node "b" does not vote: its log may lack entries', node: "b" };
+  leader.hear("b", { alarms: [older.text] });
+  other.hear("b", JSON.parse(leader.alarms.told));
+  assert.deepEqual(other.alarms.present.details, [failure, alarm, older]);
 });
 
 Deno.test("the leader groups the members by the settings in which they differ, the largest group first", () => {

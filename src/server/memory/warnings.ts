@@ -1,6 +1,7 @@
 /** Tells the operator that memory is short, and what takes it. The texts can name any account's streams. */
 import { formatBytes } from "../../protocol/measures.ts";
 import type { MemoryBudget } from "../../protocol/memory_budget.ts";
+import type { Alarm } from "../../protocol/monitoring/alarms.ts";
 import { memoryOfMessages, memoryOfReaders, type State, type Stream } from "../../streaming/mod.ts";
 
 /** An item or a stream is named if it takes this share of what is in use. */
@@ -12,17 +13,18 @@ export function shortageRemedy(isClustered: boolean): string {
     (isClustered ? ". If the nodes run out of memory first, see -cluster_force_delete" : "");
 }
 
-export function memoryWarnings(budget: MemoryBudget, state: State, isClustered: boolean): string[] {
+export function memoryWarnings(budget: MemoryBudget, state: State, isClustered: boolean): Alarm[] {
   // A node is asked for each announcement, and has no offline streams.
   const [offline, ...others] = isClustered
     ? []
     : state.streams.values().map(({ stream }) => stream).filter(({ isOffline }) => isOffline);
   const more = others.length === 0 ? "" : `, like ${others.length} more`;
   return [
-    ...offline === undefined
-      ? []
-      : [`${nameOf(offline)} is offline${more}: its index did not fit into the memory at the start`],
-    ...budget.isShort ? [shortageText(budget, state)] : [],
+    ...offline === undefined ? [] : [{
+      kind: "stream_offline" as const,
+      text: `${nameOf(offline)} is offline${more}: its index did not fit into the memory at the start`,
+    }],
+    ...budget.isShort ? [{ kind: "memory_low" as const, text: shortageText(budget, state) }] : [],
   ];
 }
 

@@ -15,7 +15,6 @@ import { contactAge, diagnoseStream } from "./stream_diagnosis.ts";
 import { diagnoseWithheld } from "./withheld_diagnosis.ts";
 import { placeOf } from "./wording.ts";
 import { Pauses } from "../../ports/time_slices.ts";
-import { MISSED_ALARM } from "../../protocol/monitoring/alarm_kinds.ts";
 
 /** The most findings in a diagnosis. */
 const FINDINGS_MAX = 1_000;
@@ -93,7 +92,7 @@ function serverFindings(server: Monitored, isSystem: boolean, withLosses: boolea
     "The details can name other accounts' streams, so only the system account and the status page get them.";
   const isIncluded = (account: string) => isSystem || account === server.account;
   return [
-    ...reportedProblems(server).filter(({ cause }) => withLosses || !MISSED_ALARM.test(cause)).map((finding) =>
+    ...reportedProblems(server, withLosses ? [] : ["missed"]).map((finding) =>
       hidesNames ? { ...finding, cause } : finding
     ),
     ...diagnoseNodes(server),

@@ -1,5 +1,6 @@
 /** Summarizes the health of a server and its cluster in one line. */
-import { kindOfAlarm } from "../../protocol/monitoring/alarm_kinds.ts";
+import { type Alarm, traitsOf } from "../../protocol/monitoring/alarms.ts";
+import { alarmOf } from "../../protocol/monitoring/older_alarms.ts";
 import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
 import type { Client } from "../../streaming/mod.ts";
 import type { Monitored } from "./pages.ts";
@@ -14,6 +15,7 @@ export interface Health {
 
 export interface HealthProblem extends Pick<Finding, "code" | "remedy"> {
   readonly text: string;
+  readonly alarm?: Alarm;
 }
 
 export const STARTING = "This server is starting";
@@ -44,14 +46,19 @@ export function leaderHealthOf(server: Monitored): Health {
 }
 
 /** Such a node cannot stand in for another one, so a rolling update must not go on. */
-function isCatchingUp({ node_id: id, members, applied, alarms }: NonNullable<Monitored["cluster"]>): boolean {
+function isCatchingUp(cluster: NonNullable<Monitored["cluster"]>): boolean {
+  const { node_id: id, members, applied, alarms, alarm_details: details } = cluster;
   return applied === 0 || !members.some((member) => member.id === id && member.voter) ||
-    alarms.some((text) => text.startsWith(`node ${JSON.stringify(id)} does not vote`));
+    alarms.map((text) => alarmOf(text, details)).some(({ kind, node }) => kind === "log_distrusted" && node === id);
 }
 
 /** Returns why clients are not served. */
 export function failureOf({ state, leader, cluster, problems, isStarting }: Monitored): HealthProblem | undefined {
-  const notServing = (text: string): HealthProblem => ({ code: "not_serving", text, remedy: kindOfAlarm(text).remedy });
+  const notServing = (text: string, { kind }: Pick<Alarm, "kind"> = { kind: "other" }): HealthProblem => ({
+    code: "not_serving",
+    text,
+    remedy: traitsOf({ kind }).remedy,
+  });
   if (state === "FAILED") return notServing("This server has failed: see the last [FTL] line of its log");
   if (state === "SHUTDOWN") return notServing("This server is shutting down");
   if (cluster !== undefined && leader === "unknown") {
@@ -59,7 +66,9 @@ export function failureOf({ state, leader, cluster, problems, isStarting }: Moni
     return { code: "no_leader", text, remedy: "Start the stopped nodes, or repair the routes between them." };
   }
   const { failure = "" } = cluster ?? problems;
-  if (failure !== "") return notServing(capitalized(failure));
+  if (failure !== "") {
+    return notServing(capitalized(failure), alarmOf(failure, cluster?.alarm_details ?? problems.details));
+  }
   return isStarting === true ? { code: "not_serving", text: STARTING, remedy: "Wait, and see its log." } : undefined;
 }
 
@@ -70,7 +79,11 @@ export function warningsOf(server: Monitored): HealthProblem[] {
   const silent = [...streaming.clients.values()].filter(({ missedHeartbeats }) => missedHeartbeats > 0);
   const warnings: HealthProblem[] = [];
   const warn = (code: Finding["code"], text: string, remedy: string) => warnings.push({ code, text, remedy });
-  for (const text of cluster?.alarms ?? problems.warnings) warnings.push({ text, ...kindOfAlarm(text) });
+  for (const text of cluster?.alarms ?? problems.warnings) {
+    const alarm = alarmOf(text, cluster?.alarm_details ?? problems.details);
+    const { code, remedy } = traitsOf(alarm);
+    warnings.push({ code, text, remedy, alarm });
+  }
   if (losses.length > 0) {
     warn("data_lost", lossesText(losses), "Restore a backup on another server to read it there, and check the disk.");
   }

@@ -6,7 +6,7 @@ import { failureOf, warningsOf } from "./health.ts";
 import type { Monitored } from "./pages.ts";
 import { capitalized, counted, NEAR } from "./wording.ts";
 import { adminCommand } from "../../protocol/monitoring/remedies.ts";
-import { kindOfAlarm } from "../../protocol/monitoring/alarm_kinds.ts";
+import { type AlarmKind, traitsOf } from "../../protocol/monitoring/alarms.ts";
 import type { Difference } from "../../ports/cluster_control.ts";
 
 type Cluster = NonNullable<Monitored["cluster"]>;
@@ -16,31 +16,29 @@ type Member = Cluster["members"][number];
 const NODE_LAG_MAX = 100;
 
 /** The problems that the health check and the start have reported. Their texts can name any account's streams. */
-export function reportedProblems(server: Monitored): Finding[] {
+export function reportedProblems(server: Monitored, omitted: readonly AlarmKind[] = []): Finding[] {
   const about = server.cluster === undefined ? "server" : "cluster";
   const failure = failureOf(server);
-  // `diagnoseNodes` has a better remedy for these alarms.
-  const silent = (server.cluster?.members ?? []).filter(({ silent }) => silent !== undefined)
-    .map(({ id }) => `node ${JSON.stringify(id)} has been silent`);
-  const warnings = warningsOf(server).filter(({ text }) => !silent.some((start) => text.startsWith(start)));
+  // `diagnoseNodes` reports a silent node, with a better remedy.
+  const warnings = warningsOf(server).filter(({ alarm }) =>
+    !alarm || !["node_silent", ...omitted].includes(alarm.kind)
+  );
   // A follower's configuration problems are among its alarms.
   const own = server.leader === "elsewhere" ? [] : server.startupProblems ?? [];
   const node = server.cluster === undefined ? "" : `node ${JSON.stringify(server.cluster.node_id)}: configuration: `;
   const problems = [
     ...failure === undefined ? [] : [{ ...failure, level: "error" as const }],
-    ...warnings.map((warning) => ({ ...warning, level: levelOf(warning.text) })),
-    ...own.map(({ text }) => ({
-      ...kindOfAlarm(`configuration: ${text}`),
+    ...warnings.map((warning) => ({
+      ...warning,
+      level: (warning.alarm && traitsOf(warning.alarm).level) ?? "warning" as const,
+    })),
+    ...own.map(({ kind = "configuration", text }) => ({
+      ...traitsOf({ kind }),
       level: "warning" as const,
       text: node + text,
     })),
   ];
   return problems.map(({ code, level, text, remedy }) => ({ code, level, about, cause: sentence(text), remedy }));
-}
-
-/** An even number of voters is only wasteful, except that two survive no failure. */
-function levelOf(text: string): Finding["level"] {
-  return /^The cluster has (?!2 )\d+ voters/.test(text) ? "notice" : "warning";
 }
 
 function sentence(text: string): string {

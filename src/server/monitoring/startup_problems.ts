@@ -1,10 +1,13 @@
 /** Problems that were found at start-up or reload and did not stop the server, kept for the status page. */
+import type { AlarmKind } from "../../protocol/monitoring/alarms.ts";
 
 export interface StartupProblem {
   /** Selects the colour on the status page. Neither level fails `/healthz`, because clients are served. */
   readonly level: "warning" | "error";
   /** Plain text that names the value, the place and the remedy. */
   readonly text: string;
+  /** "configuration" by default. */
+  readonly kind?: AlarmKind;
 }
 
 /** The log has every problem; the page shows this many. */

@@ -136,9 +136,9 @@ function certificateOn(day: string): Partial<Monitored> {
   };
   const streaming = { natsServer: "nats://hub", tls: { clientCert: "", clientCa: certificatePath("expired.pem") } };
   return {
-    startupProblems: watchCertificates({ streaming } as never, system as never)().map((text) => ({
+    startupProblems: watchCertificates({ streaming } as never, system as never)().map((alarm) => ({
       level: "warning",
-      text,
+      ...alarm,
     })),
   };
 }

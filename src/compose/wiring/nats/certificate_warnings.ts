@@ -1,4 +1,5 @@
 /** Warns of certificates that are invalid or about to expire, instead of on each connection. */
+import type { Alarm } from "../../../protocol/monitoring/alarms.ts";
 import type { NatsOptions, Options, StreamingOptions } from "../../../config/mod.ts";
 import type { CertificateFacts } from "../../../ports/network.ts";
 import { type Nanos, nanosFromMillis } from "../../../protocol/units.ts";
@@ -18,14 +19,14 @@ interface CertificateFile {
 
 /** Returns a line for each certificate of the embedded server that has expired, expires soon or is not yet valid. */
 export function certificateWarnings(nats: NatsOptions, system: System): string[] {
-  return watch(filesOf(nats), system)();
+  return watch(filesOf(nats), system)().map(({ text }) => text);
 }
 
 /** Reads the certificates that the server uses. The result returns the warnings at the time of its call. */
 export function watchCertificates(
   { nats, streaming }: Pick<Options, "nats" | "streaming">,
   system: System,
-): () => string[] {
+): () => Alarm[] {
   return watch(streaming.natsServer === "" ? filesOf(nats) : clientFilesOf(streaming), system);
 }
 
@@ -52,7 +53,7 @@ function filesOf({ tls, cluster, webSocket, leafNodes, mqtt, operators }: NatsOp
 
 /** The same for connections to an external NATS server. */
 export function ownCertificateWarnings(streaming: StreamingOptions, system: System): string[] {
-  return watch(clientFilesOf(streaming), system)();
+  return watch(clientFilesOf(streaming), system)().map(({ text }) => text);
 }
 
 function clientFilesOf({ tls: { clientCert, clientCa } }: StreamingOptions): CertificateFile[] {
@@ -67,23 +68,24 @@ function clientFilesOf({ tls: { clientCert, clientCa } }: StreamingOptions): Cer
 }
 
 /** A CA needs no warning if its file has a valid renewal with the same subject and key. */
-function watch(files: readonly CertificateFile[], system: System): () => string[] {
+function watch(files: readonly CertificateFile[], system: System): () => Alarm[] {
   const read = files.filter(({ path }) => path !== "").map((file) => ({
     file,
     certificates: certificatesIn(file, system),
   }));
   return () => {
     const now = system.clock.wall();
-    const lines = read.flatMap(({ file: { path, purpose, consequence }, certificates }) =>
-      certificates.flatMap((each) => {
+    const alarms = read.flatMap(({ file: { path, purpose, consequence }, certificates }) =>
+      certificates.flatMap((each): Alarm[] => {
         const fault = validityFault(each, now);
         const isRenewal = (other: CertificateFacts) =>
           other.subject === each.subject && other.keyDigest === each.keyDigest && !validityFault(other, now);
         if (fault === undefined || (purpose === "certificate authority" && certificates.some(isRenewal))) return [];
-        return [`${each.subject} in "${path}" ${fault} ${consequence}`];
+        const kind = each.validFrom <= now && now <= each.validUntil ? "certificate_expiring" : "certificate_invalid";
+        return [{ kind, text: `${each.subject} in "${path}" ${fault} ${consequence}` }];
       })
     );
-    return [...new Set(lines)];
+    return [...new Map(alarms.map((alarm) => [alarm.text, alarm])).values()];
   };
 }
 

@@ -43,7 +43,8 @@ Deno.test("a certificate that expires while the server runs is reported from the
   const invalid = watchCertificates({ nats, streaming: { natsServer: "" } } as never, system);
   assert.deepEqual(invalid(), []);
   system.clock.wall = at("2021-01-02").clock.wall;
-  assert.deepEqual(invalid(), [
+  assert.deepEqual(invalid().map(({ kind }) => kind), ["certificate_invalid", "certificate_invalid"]);
+  assert.deepEqual(invalid().map(({ text }) => text), [
     `CN=odd in "${path}" has expired on 2021-01-01: clients that check it do not connect`,
     `CN=odd in "${path}" has expired on 2021-01-01: clients with a certificate of it are refused`,
   ]);
