@@ -19,6 +19,10 @@ async function setUp(reader: Reader): Promise<void> {
   reader.copyToHosts("ca.pem", "cert.pem", "key.pem");
 }
 
+function untilReported(reader: Reader): Promise<void> {
+  return reader.type("while ! nats-streaming-server fleet ls -c hub.conf | grep -q gw1; do :; done", "host1");
+}
+
 /** The command arrives at the hub while no edge host runs. */
 async function loseEdge(reader: Reader): Promise<void> {
   await reader.lose("host2/data/streaming");
@@ -63,7 +67,10 @@ export function edgeHostWalkthrough() {
     ],
     hosts: ["host1", "host2"],
     setUp,
-    before: { "HUB_PASSWORD=gw1-secret nats-streaming-server -c edge.conf -restore_mode": loseEdge },
+    before: {
+      "nats-streaming-server fleet ls": untilReported,
+      "HUB_PASSWORD=gw1-secret nats-streaming-server -c edge.conf -restore_mode": loseEdge,
+    },
     end,
   };
 }
