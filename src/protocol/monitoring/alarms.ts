@@ -78,7 +78,7 @@ const TRAITS = {
   memory_low: {
     code: "memory_low",
     remedy: "Purge or delete streams, remove consumers or sessions, or raise the memory limit and restart. " +
-      "At the limit, new connections and whatever adds state are refused.",
+      "At the limit, the largest holder is refused first.",
   },
   store_offline: {
     code: "memory_low",
