@@ -101,7 +101,7 @@ export class Monitoring {
       this.#lifecycle.server?.journal.unresponsiveMembers?.(),
       this.#lifecycle.server?.health.pingHubs(),
     ]);
-    return await diagnose({ ...this.#monitored(), unresponsive }, scope, this.#host.system.clock);
+    return await diagnose({ ...this.#monitored(), unresponsive }, scope, this.#host.system.clock, true);
   }
 
   /** Sends no pings, unlike {@link diagnose}, because it runs all the time. */

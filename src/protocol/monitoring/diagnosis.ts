@@ -128,4 +128,6 @@ export interface CopyDoubts {
   readonly isUnidentified: boolean;
   /** The position at which it has recently continued although the origin may have been replaced. */
   readonly unverified: number;
+  /** The milliseconds after the last contact in which no heartbeat is due. */
+  readonly pause: number;
 }

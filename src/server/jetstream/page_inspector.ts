@@ -21,6 +21,7 @@ export interface StreamInspector {
   contents(channel: StreamChannel): { first: number; count: number; bytes: number; subjects: number };
   /** The mirror or the sources. Only the leader knows their lag. */
   sources(channel: Channel): readonly SourceState[];
+  askOrigins(channel: Channel): void;
   /** Includes STAN durables, which JetStream clients see as consumers. */
   hasConsumer(stream: string, name: string): boolean;
   hasStream(name: string): boolean;
@@ -61,6 +62,7 @@ export function streamInspector(
       const { mirror, sources = [] } = shown as { mirror?: SourceState; sources?: SourceState[] };
       return mirror === undefined ? sources : [mirror];
     },
+    askOrigins: (channel) => mirrors.askOrigins(channel.name),
     hasConsumer(stream, name) {
       const channel = machine.state.streams.get(stream);
       return channel !== undefined && (channel.consumers.has(name) || sharedGroups(channel).has(name));

@@ -228,6 +228,7 @@ export class JetStream {
     return {
       contents: (channel) => of(channel).contents(channel),
       sources: (channel) => of(channel).sources(channel),
+      askOrigins: (channel) => of(channel).askOrigins(channel),
       waitingPulls: (consumer) => of(consumer.sub.channel).waitingPulls(consumer),
       ackedAt: (consumer) => of(consumer.sub.channel).ackedAt(consumer),
       hasSubscriber: (consumer) => of(consumer.sub.channel).hasSubscriber(consumer),

@@ -28,7 +28,12 @@ const OTHER_ACCOUNTS: Finding = {
 };
 
 /** The server's own findings are always included, because they can be the cause of a consumer's. */
-export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: Clock): Promise<Diagnosis | Refusal> {
+export async function diagnose(
+  server: Monitored,
+  scope: DiagnosisScope,
+  clock: Clock,
+  asksOrigins = false,
+): Promise<Diagnosis | Refusal> {
   const channels = channelsIn(server, scope);
   if (!Array.isArray(channels)) return channels;
   const findings: Finding[] = [];
@@ -43,6 +48,7 @@ export async function diagnose(server: Monitored, scope: DiagnosisScope, clock: 
     if (pauses.isDue) await pauses.pause();
     if (!exists(channel)) continue;
     examined[channel.stream === undefined ? "channels" : "streams"]++;
+    if (asksOrigins && channel.stream !== undefined) server.jetstream?.askOrigins?.(channel);
     for (const finding of diagnoseStream(server, channel)) findings.push(finding);
     age = Math.max(age, contactAge(server, channel));
     for (const subscription of [...channel.subscriptions.values()].filter((each) => isIn(each, scope))) {

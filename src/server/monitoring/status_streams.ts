@@ -24,6 +24,8 @@ export interface JetStreamState {
     readonly error?: { readonly description: string; readonly err_code?: number };
     readonly external?: { readonly api: string };
   })[];
+  /** Sends a request to each idle origin. It does not wait for the replies. */
+  askOrigins?(channel: Channel): void;
   waitingPulls(consumer: Consumer): number | undefined;
   hasSubscriber(consumer: Consumer): boolean;
   ackedAt(consumer: Consumer): Nanos | undefined;

@@ -52,8 +52,12 @@ export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channe
 export function contactAge({ jetstream }: Monitored, channel: Channel): Millis {
   const sources = channel.stream === undefined ? [] : jetstream?.sources(channel) ?? [];
   return sources
-    .filter(({ external, error, active }) => external && !error && active >= 0 && active <= SOURCE_SILENCE_MAX)
+    .filter((source) => source.external && !source.error && !isSilent(source))
     .reduce((age, { active }) => Math.max(age, active / MILLISECOND), -1);
+}
+
+function isSilent({ active, pause = 0 }: Source): boolean {
+  return active < 0 || active > SOURCE_SILENCE_MAX + pause * MILLISECOND;
 }
 
 function copyText({ config }: Stream, { name, external }: Source): string {
@@ -131,7 +135,7 @@ function sourceCause(stream: Stream, source: Source, isLeader: boolean): Cause |
     };
   }
   // A sealed stream has stopped copying.
-  if (isLeader && !stream.config.sealed && (active < 0 || active > SOURCE_SILENCE_MAX)) {
+  if (isLeader && !stream.config.sealed && isSilent(source)) {
     const silence = active < 0 ? "yet" : `for ${Math.round(active / SECOND)} s`;
     const cause = `${copy} has had no contact with the origin ${silence}.`;
     return { code: "source_silent", level: "warning", cause, remedy: REACH_ORIGIN };

@@ -10,8 +10,8 @@ import type { Millis } from "../../../protocol/units.ts";
 
 /** Well below the default write deadline of 10 s. */
 const CHECK_INTERVAL: Millis = 2_000;
-/** Fewer bytes within one interval are pings and their replies. Replying to those with a ping would never end. */
-const CONTROL_BYTES = 128;
+/** Fewer bytes within one interval are pings, their replies and heartbeats. Replying to those with a ping would never end. */
+const CONTROL_BYTES = 384;
 /** The bytes between two pings. The minimum takes 1.3 s at 50 kbit/s; the spacing doubles while replies are prompt. */
 const MIN_SPACING = 8 * 1024;
 const MAX_SPACING = 1024 * 1024;

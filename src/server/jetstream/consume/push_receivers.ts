@@ -2,6 +2,7 @@
 import { type Cancel, type Clock, nextMultiple } from "../../../ports/clock.ts";
 import type { MessageBus } from "../../../ports/message_bus.ts";
 import { MILLISECOND, provenanceOf } from "../../../protocol/jetstream/mod.ts";
+import { PAUSE, PAUSE_HEADER, QUIET_AFTER, TAKES_PAUSES } from "../../../protocol/jetstream/idle_copies.ts";
 import type { Provenance } from "../../../protocol/provenance.ts";
 import type { Millis } from "../../../protocol/units.ts";
 import { ackCapacity, type Consumer } from "../../../streaming/mod.ts";
@@ -50,6 +51,10 @@ export class PushReceivers implements Receivers {
   #flowRequestedAt = -1;
   /** When a message or a heartbeat was last sent, or the subscriber appeared. */
   #sentAt: Millis = 0;
+  /** The figures of the last heartbeat, and since when they are the same. */
+  #unchanged: { readonly figures: string; readonly since: Millis } | undefined;
+  /** What the last heartbeat has added to the interval. */
+  #pause: Millis = 0;
   /** An update replaces the configuration. */
   #recent: { readonly config: Consumer["config"]; readonly provenance: Provenance } | undefined;
 
@@ -92,6 +97,7 @@ export class PushReceivers implements Receivers {
     if (!this.isActive() || this.#isStalled) return false;
     if (!message.sendTo(this.lastSubject, "", this.#provenance)) return false;
     this.#sentAt = now;
+    this.#pause = 0;
     if (this.#consumer.config.flow_control !== true) return true;
     if (this.#window.sent(Math.max(message.size, this.#leastWeight))) this.#requestFlowReply();
     return true;
@@ -121,9 +127,24 @@ export class PushReceivers implements Receivers {
     const stalled: Record<string, string> = this.#flowRequest === ""
       ? {}
       : { "Nats-Consumer-Stalled": this.#flowRequest };
-    this.#sendStatus("100 Idle Heartbeat", { ...heartbeatOf(this.#consumer), ...stalled });
+    const figures = heartbeatOf(this.#consumer);
+    this.#pause = this.#pauseAfter(figures, now);
+    this.#sendStatus("100 Idle Heartbeat", {
+      ...figures,
+      ...stalled,
+      ...this.#pause > 0 && { [PAUSE_HEADER]: this.#pause },
+    });
     this.#sentAt = now;
     this.#requestAcks();
+  }
+
+  /** A heartbeat also repeats a request for acks, so there is no pause while one is open. */
+  #pauseAfter(heartbeat: Readonly<Record<string, number>>, now: Millis): Millis {
+    const { config, sub } = this.#consumer;
+    if (config.metadata?.[TAKES_PAUSES] === undefined) return 0;
+    const figures = Object.values(heartbeat).join();
+    if (this.#unchanged?.figures !== figures) this.#unchanged = { figures, since: now };
+    return now - this.#unchanged.since >= QUIET_AFTER && this.#flowRequest === "" && sub.pending.size === 0 ? PAUSE : 0;
   }
 
   /** Only a subscriber of the literal subject, in the deliver group, counts. A wildcard subscriber is an observer. */
@@ -134,6 +155,8 @@ export class PushReceivers implements Receivers {
     if (hasInterest && !this.#hasInterest) {
       this.#window = new FlowWindow();
       this.#flowRequest = "";
+      this.#unchanged = undefined;
+      this.#pause = 0;
       this.#sentAt = this.#deps.clock.now();
     }
     return this.#hasInterest = hasInterest;
@@ -189,6 +212,6 @@ export class PushReceivers implements Receivers {
 
   get #heartbeat(): Millis {
     const { idle_heartbeat: interval = 0 } = this.#consumer.config;
-    return interval > 0 ? interval / MILLISECOND : Infinity;
+    return interval > 0 ? interval / MILLISECOND + this.#pause : Infinity;
   }
 }

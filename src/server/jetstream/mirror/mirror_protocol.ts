@@ -2,6 +2,7 @@
 import { crc32 } from "node:zlib";
 import { agesOfOneClock } from "../../../protocol/carried_ages.ts";
 import { type ApiError, MILLISECOND, parseApiTime, type StreamSource } from "../../../protocol/jetstream/mod.ts";
+import { PAUSE, PAUSE_HEADER, TAKES_PAUSES } from "../../../protocol/jetstream/idle_copies.ts";
 import { JETSTREAM_NATS_VERSION } from "../../../protocol/nats_version.ts";
 import type { Millis, Nanos, Sequence } from "../../../protocol/units.ts";
 import { historyOf, type OriginHistory } from "./origin_history.ts";
@@ -106,7 +107,7 @@ export function createRequest(request: ConsumerRequest): { readonly stream_name:
     inactive_threshold: Math.max(INACTIVE_THRESHOLD, 8 * Math.ceil(roundTrip)) * MILLISECOND,
     direct: true,
     ...(sourcing ? { sourcing } : {}),
-    metadata,
+    metadata: origin.external === undefined ? metadata : { ...metadata, [TAKES_PAUSES]: "1" },
     ...(filters.length === 1 ? { filter_subject: filters[0] } : {}),
     ...(filters.length > 1 ? { filter_subjects: filters } : {}),
   };
@@ -263,6 +264,13 @@ export interface Status {
 
 /** The origin chooses the subject that this server publishes to, so only flow control subjects are accepted. */
 const FLOW_SUBJECT = /^(_GR_\.[^.]+\.[^.]+\.)?\$JS\.FC\./;
+
+const ANNOUNCED_PAUSE = new RegExp(`^${PAUSE_HEADER}: *(\\d+)`, "mi");
+
+/** No origin can postpone the detection of its silence for long. */
+export function pauseIn(headers: string): Millis {
+  return Math.min(Number(ANNOUNCED_PAUSE.exec(headers)?.[1] ?? 0), 3 * PAUSE);
+}
 
 export function statusIn(headers: string, reply: string): Status {
   const last = /^Nats-Last-Consumer: *(\d+)/mi.exec(headers)?.[1];

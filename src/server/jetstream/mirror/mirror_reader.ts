@@ -111,6 +111,10 @@ export class MirrorReader {
     this.#sink.whenStored(() => epoch === this.#epoch && this.#throttled(() => void this.#connect()));
   }
 
+  askOrigin(): void {
+    void this.#session?.ask();
+  }
+
   /** A link to the origin has come up, so no backoff, heartbeat or probe is waited for. */
   #originReturned(isSole: boolean): void {
     if (this.#isClosed) return;

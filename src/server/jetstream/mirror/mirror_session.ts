@@ -30,6 +30,7 @@ import {
   failure,
   HEARTBEAT,
   type OriginConsumer,
+  pauseIn,
   type Status,
   statusIn,
 } from "./mirror_protocol.ts";
@@ -60,6 +61,8 @@ const NONE = new Uint8Array(0);
 export interface OriginStatus {
   /** The time of the last contact; `undefined` before the first. */
   heardAt: Millis | undefined;
+  /** The time after that contact which does not count as silence: see `idle_copies.ts`. */
+  pause?: Millis;
   /** The matching messages that the origin had not delivered yet at the last contact. */
   pending: number;
   /** Why nothing is being read. */
@@ -108,6 +111,9 @@ export class MirrorSession {
   /** The origin is being probed, and the session ends unless something arrives before the reply. */
   #cancelProbe: Cancel | undefined;
   #cancelWatch: Cancel;
+  /** When the consumer has last sent something, plus the pause that it has announced. */
+  #silentFrom: Millis;
+  #isAsking = false;
   /** What has arrived in the phase `checking`. */
   readonly #held: Event[] = [];
   /** What has arrived just after a pause, while {@link linkReturned} may still end the session. */
@@ -125,7 +131,8 @@ export class MirrorSession {
     if (isVerified) status.objection = undefined;
     deps.recent.forgetBefore(consumer.sequence);
     status.pending = consumer.pending;
-    status.heardAt = deps.clock.now();
+    this.#silentFrom = status.heardAt = deps.clock.now();
+    status.pause = 0;
     this.#cancelWatch = this.#watch();
     // Deliveries start with the subscription, so none arrives before the reply has told how to treat it.
     this.#subscription = deps.bus.subscribe(inbox, (message) => this.#receive(message));
@@ -176,13 +183,27 @@ export class MirrorSession {
     this.#early = { events, cancel };
   }
 
+  /** Ends the pause for an operator who wants to know now. A reply proves the origin, but not the consumer. */
+  async ask(): Promise<void> {
+    const { api, clock, status } = this.#deps;
+    const age = clock.now() - (status.heardAt ?? 0);
+    if (this.#isAsking || age < HEARTBEAT || (status.pause ?? 0) <= age) return;
+    this.#isAsking = true;
+    status.pause = age;
+    const isThere = await api.client.ping();
+    this.#isAsking = false;
+    if (!isThere || this.#isClosed) return;
+    status.heardAt = clock.now();
+    status.pause = Math.max(0, this.#silentFrom - status.heardAt);
+  }
+
   get #isClosed(): boolean {
     return this.#state.phase === "closed";
   }
 
   #watch(): Cancel {
     const { clock, status } = this.#deps;
-    const deadline = () => (status.heardAt ?? 0) + SILENCE_MAX;
+    const deadline = () => this.#silentFrom + SILENCE_MAX;
     return clock.wakeAt(deadline(), () => {
       if (clock.now() < deadline()) this.#cancelWatch = this.#watch();
       else this.probe(status.error = SILENT);
@@ -194,7 +215,13 @@ export class MirrorSession {
     const { clock, status, reconnect, api: { client } } = this.#deps;
     if (this.#isClosed) return;
     const pause = clock.now() - (status.heardAt ?? 0);
+    const reply = decoder.decode(buffer.subarray(replyStart, replyEnd));
+    const statusText = reply.startsWith("$JS.ACK.")
+      ? undefined
+      : decoder.decode(buffer.subarray(headersStart, payloadStart));
     status.heardAt = clock.now();
+    status.pause = statusText === undefined ? 0 : pauseIn(statusText);
+    this.#silentFrom = status.heardAt + status.pause;
     if (this.#cancelProbe !== undefined) {
       this.#cancelProbe();
       this.#cancelProbe = undefined;
@@ -202,10 +229,7 @@ export class MirrorSession {
       this.#cancelWatch();
       this.#cancelWatch = this.#watch();
     }
-    const reply = decoder.decode(buffer.subarray(replyStart, replyEnd));
-    if (!reply.startsWith("$JS.ACK.")) {
-      return this.#handle(statusIn(decoder.decode(buffer.subarray(headersStart, payloadStart)), reply));
-    }
+    if (statusText !== undefined) return this.#handle(statusIn(statusText, reply));
     const info = deliveryIn(reply);
     if (info === undefined) return reconnect(failure("the origin sent a malformed ack subject"));
     if (client.hasTwoLinks) {

@@ -276,6 +276,10 @@ export class MirrorWriter implements MessageSink {
     );
   }
 
+  askOrigin(): void {
+    this.#reader.askOrigin();
+  }
+
   doubts(): CopyDoubts {
     const { count, earlier, at } = this.#missed;
     const isRecent = (time: Millis) => this.#deps.clock.now() - time < MISSED_LIFETIME;
@@ -286,6 +290,7 @@ export class MirrorWriter implements MessageSink {
       unread,
       isUnidentified: this.#reader.isUnidentified,
       unverified,
+      pause: this.#reader.status.pause ?? 0,
     };
   }
 

@@ -106,6 +106,11 @@ export class Mirrors {
     return writer === undefined ? "it is not being copied" : await writer.startOver(id);
   }
 
+  /** Seeks a fresh contact with each origin whose heartbeats pause. */
+  askOrigins(channel: string): void {
+    for (const writer of this.#copies.get(channel)?.writers.values() ?? []) writer.askOrigin();
+  }
+
   /** Returns the `mirror` or `sources` field of stream info. Only the leader knows lag and activity. */
   shown(channel: string, { withDoubts } = { withDoubts: false }): object {
     const stream = this.#streamOf(channel);

@@ -150,13 +150,9 @@ export class OriginClient {
 
   /** Calls back once all that the origin has sent so far has arrived or is lost: see `mirror_probes.ts`. */
   whenDrained(callback: (roundTrip: Millis) => void): Cancel {
-    const { consumer } = this.#origin;
-    const forms = consumer === undefined
-      ? createSubjects(this.#origin, this.#identity.name)
-      : [`${apiSubject(this.#origin, "CONSUMER.RESET")}.${consumer.name}`];
+    const { forms, payload } = this.#probe;
     const first = this.#form;
     const subjects = [...forms.slice(first), ...forms.slice(0, first)];
-    const payload = consumer === undefined ? CREATE_PROBE : RESET_PROBE;
     const send = (subject: string, timeout: Millis) => this.#send(subject, payload, timeout);
     const probes = sendProbes(this.#deps, { subjects, send }, (index, roundTrip) => {
       this.#probes.delete(probes);
@@ -169,6 +165,19 @@ export class OriginClient {
       this.#probes.delete(probes);
       probes.cancel();
     };
+  }
+
+  /** Sends one probe, and returns whether the origin has replied. */
+  async ping(): Promise<boolean> {
+    const { forms, payload } = this.#probe;
+    return (await this.#send(forms[this.#form % forms.length] ?? "", payload, TIMEOUT)).kind === "reply";
+  }
+
+  get #probe(): { readonly forms: readonly string[]; readonly payload: Uint8Array } {
+    const { consumer } = this.#origin;
+    return consumer === undefined
+      ? { forms: createSubjects(this.#origin, this.#identity.name), payload: CREATE_PROBE }
+      : { forms: [`${apiSubject(this.#origin, "CONSUMER.RESET")}.${consumer.name}`], payload: RESET_PROBE };
   }
 
   /** Repeats the open probes, which a former link may have lost. */
