@@ -75,6 +75,8 @@ export interface Finding {
   readonly about: string;
   readonly cause: string;
   readonly remedy: string;
+  /** The JetStream domain that is out of reach, if that is the cause. */
+  readonly domain?: string;
 }
 
 /** What a diagnosis covers. */

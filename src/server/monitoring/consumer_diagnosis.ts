@@ -120,7 +120,10 @@ export function isUncollected({ jetstream }: Monitored, consumer: Consumer): boo
 }
 
 function uncollectedCause(consumer: Consumer, condition: Condition): Cause {
+  const { metadata = {} } = consumer.config;
+  const domain = metadata["_nats.src.domain"] ?? metadata["_nats.mirror.domain"];
   return {
+    ...domain !== undefined && { domain },
     code: "no_subscriber",
     level: "warning",
     cause: `The mirror or source that it serves is not connected, or has stopped.${undeliveredText(condition)}`,

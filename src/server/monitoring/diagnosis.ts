@@ -11,6 +11,7 @@ import { diagnoseFleet } from "./fleet_reports.ts";
 import { diagnoseMqtt } from "./mqtt_diagnosis.ts";
 import type { Monitored } from "./pages.ts";
 import { diagnoseAccounts, diagnoseNodes, diagnoseStorage, reportedProblems } from "./server_diagnosis.ts";
+import { mergeOutages } from "./outages.ts";
 import { contactAge, diagnoseStream } from "./stream_diagnosis.ts";
 import { diagnoseWithheld } from "./withheld_diagnosis.ts";
 import { placeOf } from "./wording.ts";
@@ -62,9 +63,10 @@ export async function diagnose(
   // Another stream's loss is no problem of the stream that was named.
   const withLosses = scope.name === "" || findings.some(({ code }) => code === "missed");
   findings.unshift(...serverFindings(server, scope.isSystem, withLosses));
-  const omitted = Math.max(0, findings.length - FINDINGS_MAX);
+  const shown = scope.name === "" ? mergeOutages(findings) : findings;
+  const omitted = Math.max(0, shown.length - FINDINGS_MAX);
   return {
-    findings: findings.sort(bySeverity).slice(0, FINDINGS_MAX),
+    findings: shown.sort(bySeverity).slice(0, FINDINGS_MAX),
     omitted,
     examined,
     ...age >= 0 && { contact_age: age },

@@ -40,7 +40,7 @@ export function diagnoseStream({ jetstream, leader }: Monitored, channel: Channe
   if (jetstream === undefined || stream === undefined) return [];
   const causes = [
     ...jetstream.sources(channel).flatMap((source) =>
-      [sourceCause(stream, source, leader === "here") ?? [], sourceDoubts(stream, source)].flat()
+      [withDomain(sourceCause(stream, source, leader === "here"), source) ?? [], sourceDoubts(stream, source)].flat()
     ),
     ...limitCauses(stream, jetstream.contents(channel)),
     ...leader === "here" ? [...exhaustedCause(channel, stream), ...unclaimedCause(channel)] : [],
@@ -54,6 +54,15 @@ export function contactAge({ jetstream }: Monitored, channel: Channel): Millis {
   return sources
     .filter((source) => source.external && !source.error && !isSilent(source))
     .reduce((age, { active }) => Math.max(age, active / MILLISECOND), -1);
+}
+
+function domainOf(external: Source["external"]): string | undefined {
+  return /^\$JS\.([^.]+)\.API$/.exec(external?.api ?? "")?.[1];
+}
+
+function withDomain(cause: Cause | undefined, { external }: Source): Cause | undefined {
+  const domain = cause?.remedy === REACH_ORIGIN ? domainOf(external) : undefined;
+  return cause && { ...cause, ...domain !== undefined && { domain } };
 }
 
 function isSilent({ active, pause = 0 }: Source): boolean {
@@ -71,7 +80,7 @@ function restartText({ account, config }: Stream, { name, external }: Source): s
     const seal = natsCommand("stream seal", [config.name]);
     return `keep this mirror for its messages, and create one with another name. When that copies, run ${seal}`;
   }
-  const domain = /^\$JS\.([^.]+)\.API$/.exec(external?.api ?? "")?.[1];
+  const domain = domainOf(external);
   const options = domain === undefined ? [] : ["--domain", domain];
   return `run ${adminCommand("source reset", [qualifiedName(account, config.name), name], options)}`;
 }

@@ -1,7 +1,8 @@
 /** An idle copy between two of these servers uses little of its link, and still notices a loss. */
 import assert from "node:assert/strict";
 import { examineUntilSettled } from "../../../src/commands/operator/doctor.ts";
-import { type MqttSite, siteTest } from "../../support/mqtt/mqtt_site.ts";
+import type { Diagnosis } from "../../../src/protocol/monitoring/diagnosis.ts";
+import { type MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
 import { admin, ask, collecting, HUB, order, payloadsOf } from "./edge_site.ts";
 
 async function idle(site: MqttSite) {
@@ -44,6 +45,32 @@ for (const phase of [0, 3, 8, 14, 19]) {
     assert.ok(lost.codes.join() === "source_silent" && lost.took < 13_000, JSON.stringify(lost));
   });
 }
+
+siteTest(
+  "one outage is one finding on each side",
+  { config: `${HUB}\njetstream { store_dir: "/data", domain: hub }` },
+  async (site) => {
+    const { hub, edge } = await collecting(site);
+    await ask(hub, "$JS.API.STREAM.CREATE.OUT", { name: "OUT", subjects: ["commands.*"], retention: "workqueue" });
+    await ask(edge, "$JS.API.STREAM.CREATE.IN", {
+      name: "IN",
+      sources: [{ name: "OUT", external: { api: "$JS.hub.API" } }],
+    });
+    await site.sleep(5_000);
+    site.cut.add("shop>a").add("a>shop");
+    await site.sleep(200_000);
+    await Promise.all([order(edge, "d"), ask(hub, "commands.door", "open")]);
+    const textsOf = async (node: SiteNode) =>
+      ((await admin(node, "doctor.info")) as Diagnosis).findings.map(({ code, cause }) => `${code}: ${cause}`).join(
+        "\n",
+      );
+    assert.match(await textsOf(hub), /^source_failing: .* also stops consumer .* of stream "OUT"\.$/);
+    assert.match(
+      await textsOf(edge),
+      /^leaf_disconnected: .* also stops stream "IN", consumer .* of stream "OUTBOX"\.$/,
+    );
+  },
+);
 
 siteTest("an idle copy reports a silent link by itself", { config: HUB }, async (site) => {
   const { error, cut } = await idle(site);
