@@ -31,7 +31,7 @@ for (const qos of [1, 2] as const) {
   const name = `the next leader moves the messages with QoS ${qos}, and keeps the client's new session`;
   siteTest(name, { nodes: 3 }, async (site) => {
     await queueJobs(site, qos);
-    await (await member(site, "heir", qos)).disconnect();
+    await (await member(site, "successor", qos)).disconnect();
     slowDown(site);
     const old = site.leader!;
     await old.connect("old", { ...PERSISTENT, clean: true });
@@ -41,7 +41,7 @@ for (const qos of [1, 2] as const) {
     await site.until(() => site.leader !== undefined);
     await site.sleep(2_000);
     const node = site.leader!;
-    assert.deepEqual(await (await node.connect("heir", PERSISTENT)).drain(), ALL);
+    assert.deepEqual(await (await node.connect("successor", PERSISTENT)).drain(), ALL);
     const renewed = await node.connect("old", PERSISTENT);
     assert.deepEqual([renewed.connack.sessionPresent, await renewed.drain()], [true, []]);
     await site.sleep(2_000);
@@ -52,12 +52,12 @@ for (const qos of [1, 2] as const) {
 
 siteTest("a client that ends its session waits for none of the moves", { nodes: 3 }, async (site) => {
   await queueJobs(site, 1);
-  const heir = await member(site, "heir", 1);
+  const successor = await member(site, "successor", 1);
   slowDown(site);
   await site.leader!.connect("old");
-  assert.deepEqual(heir.inbox, []);
+  assert.deepEqual(successor.inbox, []);
   await site.sleep(2_000);
-  assert.deepEqual(await heir.drain(), ALL);
+  assert.deepEqual(await successor.drain(), ALL);
 });
 
 siteTest(
