@@ -234,6 +234,8 @@ export interface Audience {
   /** Every subject that can take messages. Absent if there is only one. */
   subjects?(): readonly SubjectBytes[];
   readonly isSingleReply?: true;
+  /** All that can be read is a few kilobytes. Such a read waits only for its own receiver, and not for room. */
+  readonly isSmall?: true;
 }
 
 /** The audience of a single reply. It waits only for room, or a slow client's requests would pile up in the API. */

@@ -255,7 +255,7 @@ export class InProcessBus implements MessageBus, Target {
     const recipients = audience.isSingleReply
       ? peersOf(audience, this.#account, reads.repliesWaitForPeers)
       : recipientsOf(audience, this.#account);
-    return reads.run(recipients, read);
+    return reads.run(recipients, read, audience.isSmall);
   }
 
   /** Only a client is held back. A connection to another server carries the messages of many. */

@@ -1,6 +1,7 @@
 /**
  * Decides when stored messages are read for a receiver, and how many. A read waits until its receiver has taken the earlier
- * ones, and then, in the order of arrival, until the output of all clients has room.
+ * ones, and then, in the order of arrival, until the output of all clients has room. A small read is within the minimum
+ * of its receiver, and needs no room.
  *
  * Invariant: a receiver that lags gets one portion at a time, and delays only the reads that are meant for it.
  */
@@ -70,8 +71,8 @@ export class StoredReads {
   }
 
   /** Calls `read`, at once if possible. It must stop after the message that reaches `maxBytes`. */
-  run<T>(recipients: Recipients, read: (maxBytes: number) => Awaitable<T>): Awaitable<T> {
-    const mayStart = this.#queue.size === 0 && !this.#isBusy && this.#room.crowded() === undefined;
+  run<T>(recipients: Recipients, read: (maxBytes: number) => Awaitable<T>, isSmall = false): Awaitable<T> {
+    const mayStart = isSmall || (this.#queue.size === 0 && !this.#isBusy && this.#room.crowded() === undefined);
     if (mayStart && this.#laggardOf(recipients) === undefined) return this.#start(read);
     return new Promise<T>((resolve, reject) => {
       const start = () => {

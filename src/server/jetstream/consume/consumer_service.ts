@@ -1,7 +1,7 @@
 /** One consumer while this server leads: its receivers, its dispatch passes and its timer. */
 import { type ClusterClock, nextMultiple } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import { type MessageBus, readPaced } from "../../../ports/message_bus.ts";
+import { type Audience, type MessageBus, readPaced } from "../../../ports/message_bus.ts";
 import { MILLISECOND, pauseLeft } from "../../../protocol/jetstream/mod.ts";
 import {
   type Awaitable,
@@ -47,6 +47,8 @@ export interface ServiceDependencies extends PassDependencies, CommitDependencie
 
 /** The wait before a failed read is repeated. */
 const READ_RETRY: Millis = 1_000;
+/** The deliveries of a stream with no more bytes do not wait for the output of other clients. */
+const SMALL_STREAM = 4 * 1024;
 /** A paused consumer follows a step of the time within this interval. */
 const PAUSE_CHECK_INTERVAL: Millis = 5_000;
 /** Waiting pulls are checked for their clients this often per inactive threshold, and at most at this interval. */
@@ -67,6 +69,7 @@ export class ConsumerService {
   readonly #keyCommits: KeyCommits;
   /** A pass waits for room, the store or a slow receiver. Invariant: at most one pass runs at a time. */
   #isBusy = false;
+  #smallAudience: Audience | undefined;
   /** No pass runs before this time: the next message is paced, or could not be read. */
   #notBefore: Millis = -Infinity;
   /** The time that the timer is set to. */
@@ -108,8 +111,21 @@ export class ConsumerService {
     this.#isBusy = true;
     // A pass without messages only sends statuses, which need no room.
     const hasMessages = this.#demand(clock.now()) > 0 && hasDeliveries(this.consumer);
-    const pass = hasMessages ? readPaced(bus, this.receivers, this.#pass) : this.#pass(Infinity);
+    const pass = hasMessages ? readPaced(bus, this.#audience, this.#pass) : this.#pass(Infinity);
     if (isLater(pass)) this.#arm(clock.now());
+  }
+
+  get #audience(): Audience {
+    const { receivers } = this;
+    const { isComplete, bytes } = this.consumer.sub.channel.stream.contents;
+    if (!isComplete || bytes > SMALL_STREAM) return receivers;
+    return this.#smallAudience ??= {
+      get nextSubject() {
+        return receivers.nextSubject;
+      },
+      subjects: () => receivers.subjects?.() ?? (receivers.nextSubject === undefined ? [] : [receivers.nextSubject]),
+      isSmall: true,
+    };
   }
 
   /** The messages are chosen only now, because anything may have changed during a wait for room. */
