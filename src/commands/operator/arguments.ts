@@ -53,9 +53,10 @@ function isOption(text: string, own: OptionKinds): boolean {
   return option !== undefined && kindOf(option.name, own, undefined) !== undefined;
 }
 
-/** Accepts `host:4222` without a scheme, as other NATS tools do. */
+/** Accepts an address without a scheme or a port, as other NATS tools do. */
 function urlsOf(places: string): string {
-  return places.split(",").map((place) => place.includes("://") ? place : `nats://${place.trim()}`).join();
+  return places.split(",").map((place) => place.includes("://") ? place.trim() : `nats://${place.trim()}`)
+    .map((url) => /^(nats|tls):\/\/(.*@)?([^:/]+|\[.*\])$/.test(url) ? `${url}:4222` : url).join();
 }
 
 /** Derives the server's address and credentials from server options. */

@@ -3,7 +3,7 @@ import type { Withheld } from "../../ports/withheld_messages.ts";
 import { qualifiedName, STREAMING_ACCOUNT } from "../../protocol/jetstream/account_channels.ts";
 import { destinationSetting } from "../../protocol/jetstream/mod.ts";
 import type { Finding } from "../../protocol/monitoring/diagnosis.ts";
-import { natsCommand } from "../../protocol/monitoring/remedies.ts";
+import { reapplyCommand } from "../../protocol/monitoring/remedies.ts";
 import type { Millis } from "../../protocol/units.ts";
 import type { Monitored } from "./pages.ts";
 import { counted } from "./wording.ts";
@@ -28,8 +28,7 @@ function persists({ streaming, monotonic, account: own }: Monitored, row: Withhe
 
 function findingOf({ sender: { stream, consumer, local }, account, recipient, count }: Withheld): Finding {
   const isConsumer = consumer !== "";
-  const names = isConsumer ? [stream, consumer] : [stream];
-  const edit = natsCommand(`${isConsumer ? "consumer" : "stream"} edit`, names, ["--description", "reviewed", "-f"]);
+  const edit = reapplyCommand(stream, consumer);
   const who = recipient === "" ? "MQTT devices" : `The stream ${JSON.stringify(recipient)}`;
   const destination = isConsumer ? "deliver subject" : "republish destination";
   return {

@@ -62,6 +62,27 @@ for (const [name, open] of Object.entries(REQUESTERS)) {
   });
 }
 
+siteTest("a watch that has met a denied key is not created again, unlike a narrower one", { config }, async (site) => {
+  await fill(site);
+  const nats = await asReader(site.leader!);
+  await nats.subscribe("_INBOX.watch");
+  const watch = async (filter_subject: string) => {
+    await site.sleep(1_000);
+    return (await nats.api("CONSUMER.CREATE.S", { stream_name: "S", config: { ...ORDERED, filter_subject } })).error
+      ?.code;
+  };
+  assert.deepEqual([await watch("s.*"), await watch("s.public"), await watch("s.*")], [undefined, undefined, 403]);
+});
+
+siteTest("each subscription that matches the inbox gets the error", { config }, async (site) => {
+  await fill(site);
+  const nats = await asReader(site.leader!);
+  for (const subject of ["_INBOX.*", "_INBOX.a"]) await nats.subscribe(subject);
+  await nats.publish("$JS.API.DIRECT.GET.S", '{"seq":1}', { reply: "_INBOX.a" });
+  await site.sleep(1_000);
+  assert.deepEqual(nats.messages.map(({ headers }) => headers.slice(0, 12)), ["NATS/1.0 403", "NATS/1.0 403"]);
+});
+
 siteTest("a batch passes over denied messages, and its client is told once", { config }, async (site) => {
   await fill(site);
   const nats = await asReader(site.leader!);

@@ -331,7 +331,7 @@ export const FINDING_CASES: Record<FindingCode, FindingCase> = {
       { user: a, password: p }, { user: owner, password: p, permissions: { publish: "$JS.API.STREAM.*.S" } }
     ] }`,
     alert,
-    remedy: /"nats stream edit S --description/,
+    remedy: /jq -c .config \| xargs -0 nats request .*'\$JS.API.STREAM.UPDATE.S'"/,
     async *run(site) {
       const settings = { republish: { src: "s.a", dest: "audit" } };
       await api(site, "STREAM.CREATE.AUDIT", { name: "AUDIT", subjects: ["audit"] });

@@ -379,7 +379,7 @@ export abstract class Client extends Session<ClientHost> implements Target {
    */
   #withhold(subscription: NatsSubscription, message: Message): false {
     if (!message.isRenamed && (message.provenance?.sources.length ?? 0) === 0) return false;
-    const refusal = this.#permissions?.requests?.takeRefusal(message);
+    const refusal = this.#permissions?.requests?.refusalOf(message);
     if (refusal === undefined && subscription.subject.endsWith(">")) return false;
     const published = message.publishedText;
     this.server.violations.error(() =>

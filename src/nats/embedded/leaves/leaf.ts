@@ -253,7 +253,7 @@ export abstract class Leaf extends Session<LeafHost> implements ServerLink, Leaf
     const { headers, maxPayload, takesProvenance } = this.#settings!;
     if (this.closed) return false;
     if (!this.permits(message)) {
-      const refusal = this.#rights.takeRefusal(message);
+      const refusal = this.#rights.refusalOf(message);
       if (refusal !== undefined) this.send(account, refusal, []);
       return false;
     }

@@ -74,8 +74,8 @@ export class LeafRights {
   }
 
   /** Returns the error for the peer, if the message is the withheld reply to one of its requests. */
-  takeRefusal(message: Message): Message | undefined {
-    return this.#permissions?.requests?.takeRefusal(message);
+  refusalOf(message: Message): Message | undefined {
+    return this.#permissions?.requests?.refusalOf(message);
   }
 
   /** Whether the peer may send the message, which has been mapped if `isMapped`. */

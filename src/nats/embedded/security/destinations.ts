@@ -76,6 +76,9 @@ function reachOf(requester: Requester & { readonly permissions: Permissions }, r
   if (named.isOrdered && filters.every((filter) => permissions.deniesAll(filter))) {
     return byteText`Permissions Violation: the subjects of this consumer are denied to this user`;
   }
+  if (named.isOrdered && permissions.requests?.takeGap(filters) === true) {
+    return byteText`Permissions Violation: a subject of this consumer is denied to this user: give it a narrower filter`;
+  }
   if (subject === "" || isInbox(subject) || mayPublish(subject)) return undefined;
 
   // A feed publishes each message under its stored subject.

@@ -6,6 +6,7 @@ import { type ByteText, byteText, byteTextOf } from "../../../protocol/bytes/byt
 import { decodeText } from "../../../protocol/bytes/text.ts";
 import { JsonFields, parseRequest, WrongField } from "../../../protocol/jetstream/json_fields.ts";
 import { REPLY } from "../../../protocol/provenance.ts";
+import { overlap } from "../../../protocol/subjects/subjects.ts";
 import { readable, utf8 } from "../../wire/frames.ts";
 import { setHeaders } from "../messages/header_lines.ts";
 import type { Message } from "../messages/message.ts";
@@ -21,9 +22,24 @@ const DENIED = byteText`Permissions Violation: the subject of that message is de
 export class PayloadRequests {
   /** The form of the error, by the subject to which the payload would go. */
   readonly #forms = new Map<string, "status" | "json">();
+  /** The subject of the last withheld payload that was no reply. */
+  #gap: ByteText | undefined;
+
+  /**
+   * A client takes a withheld delivery of an ordered consumer for a loss, and creates the consumer again without end. Returns
+   * whether a new one with these filters would meet that payload again. It says so once.
+   */
+  takeGap(filters: readonly ByteText[]): boolean {
+    const gap = this.#gap;
+    if (gap === undefined || !filters.some((filter) => overlap(filter, gap))) return false;
+    this.#gap = undefined;
+    return true;
+  }
 
   add(request: Message): void {
     const read = READS.exec(request.subjectText)?.[1];
+    // An inbox can serve a single pull, and then a batch.
+    this.#forms.delete(request.replyText);
     const subject = read === undefined ? undefined : recipientOf(read, request);
     if (subject === undefined || subject.length > SUBJECT_MAX) return;
     this.#forms.set(subject, read === "STREAM.MSG.GET" ? "json" : "status");
@@ -31,11 +47,13 @@ export class PayloadRequests {
     if (this.#forms.size > REQUESTS_MAX && oldest !== undefined) this.#forms.delete(oldest);
   }
 
-  /** Returns the error that replaces a withheld message; `undefined` unless it is the reply to such a request. */
-  takeRefusal({ subjectText: subject }: Message): Message | undefined {
+  /**
+   * Returns the error that replaces a withheld message; `undefined` unless it is the reply to such a request. The request is
+   * kept, because several subscriptions of one client can match its inbox.
+   */
+  refusalOf({ subjectText: subject, publishedText }: Message): Message | undefined {
     const form = this.#forms.get(subject);
-    if (form === undefined) return undefined;
-    this.#forms.delete(subject);
+    if (form === undefined) return void (this.#gap = publishedText);
     if (form === "json") return refusalReply(subject, DENIED);
     const status = Object.assign(textMessage(subject, byteText``), { provenance: REPLY });
     setHeaders(status, [byteText`NATS/1.0 403 ${DENIED}`]);

@@ -74,7 +74,7 @@ function copying(kind: "mirror" | "sources", external: object = {}) {
   return async (use: Use) => ask(use, await use.other("edge"), "STREAM.CREATE.@_SINK", config);
 }
 
-const COPY = "$JS.hub.API.*.*.@ $JS.hub.API.*.*.@.> $JS.FC.@.>";
+const COPY = "$JS.hub.API.STREAM.INFO.@ $JS.hub.API.CONSUMER.*.@ $JS.hub.API.CONSUMER.*.@.> $JS.FC.@.>";
 
 export const SETUPS: Record<string, Setup> = {
   deployer_republishes_to_stream: {
