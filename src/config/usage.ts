@@ -27,6 +27,7 @@ Commands (each has its own -h):
     backup, restore, source        Back up to a file; restore it; reset a stream's source
     cluster, channel, sub, client  Manage nodes; manage STAN channels, subscriptions and clients
     session, retained              Manage MQTT sessions and retained messages
+    fleet                          List the edge hosts of a hub
     pub, read, bench               Publish to a channel; print its messages; measure a server
     jetstream, inspect, export-go  Copy to nats-server; check stored data; convert it for Go
     completion                     Print a shell completion script
