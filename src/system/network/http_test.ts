@@ -113,21 +113,25 @@ Deno.test("the port opens again after an accept has failed for lack of descripto
   const program = `
     import { serveHttp } from "${new URL("./http.ts", import.meta.url)}";
     const files = [];
-    const onClosed = () => (files.splice(0).forEach((file) => file.close()), console.log("closed"));
+    const fill = () => {
+      try {
+        for (;;) files.push(Deno.openSync("/dev/null"));
+      } catch {}
+    };
+    // The runtime's own threads can close a descriptor at any time.
+    const filling = setInterval(fill, 5);
+    const onClosed = () => (clearInterval(filling), files.splice(0).forEach((file) => file.close()), console.log("closed"));
     const page = () => ({ status: 200, headers: {}, body: "back" });
     const { address } = await serveHttp({ host: "127.0.0.1", port: 0, onClosed }, page);
-    try {
-      for (;;) files.push(Deno.openSync("/dev/null"));
-    } catch {
-      console.log(String(address.port));
-    }`;
+    fill();
+    console.log(String(address.port));`;
   const args = ["-c", 'ulimit -n 128 && exec "$0" eval "$1"', Deno.execPath(), program];
   const child = new Deno.Command("sh", { args, stdout: "piped" }).spawn();
   const output = child.stdout.pipeThrough(new TextDecoderStream()).getReader();
   try {
     const port = Number((await output.read()).value);
     const get = () => raw(port, "GET / HTTP/1.1").catch(() => "");
-    assert.equal(await get(), "");
+    await eventually(async () => await get() === "" || undefined, "a failed accept");
     assert.equal((await output.read()).value, "closed\n");
     await eventually(async () => (await get()).endsWith("back") || undefined, "a page");
   } finally {
