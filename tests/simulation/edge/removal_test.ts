@@ -1,7 +1,11 @@
 /** The removal of a node is orderly: a DISCONNECT that the node has read cancels the will. */
 import assert from "node:assert/strict";
+import { generate } from "mqtt-packet";
 import { cluster } from "../../../src/commands/operator/cluster.ts";
 import { EdgeSimulation } from "./edge_simulation.ts";
+
+/** A DISCONNECT may cross the close of its connection. Both packets arrive together, so a PINGRESP shows that it has not. */
+const FAREWELL = Uint8Array.from([...generate({ cmd: "pingreq" }), ...generate({ cmd: "disconnect" })]);
 
 for (const [role, isDisturbed] of [["follower", false], ["leader", false], ["leader", true]] as const) {
   const name = `no will follows a DISCONNECT at a removed ${role}${isDisturbed ? " whose successor is late" : ""}`;
@@ -24,16 +28,15 @@ for (const [role, isDisturbed] of [["follower", false], ["leader", false], ["lea
         await sim.sleep(1_500);
         sim.cut.clear();
       });
-      const tooLate: string[] = [];
-      // No DISCONNECT may cross the close of its connection.
-      await sim.sleep(7.25);
-      for (const [i, device] of devices.entries()) {
-        if (device.isEnded) tooLate.push(`will d${i}`);
-        else void device.disconnect();
+      for (const device of devices) {
+        if (!device.isEnded) device.sendBytes(FAREWELL);
         await sim.sleep(10);
       }
       await removal;
       await sim.sleep(13_000);
+      const tooLate = devices.flatMap(({ inbox }, i) =>
+        inbox.some(({ cmd }) => cmd === "pingresp") ? [] : `will d${i}`
+      );
       assert.ok(!removed.isUp && tooLate.length > 0 && tooLate.length < devices.length, `${tooLate.length} too late`);
       assert.deepEqual((await watcher.drain()).sort(), tooLate.sort());
     });
