@@ -94,7 +94,7 @@ export class OriginApi {
     this.predecessors = new Predecessors(own, origin, identity.name, identity.metadata);
   }
 
-  get client(): Pick<OriginClient, "deleteConsumer" | "whenDrained" | "probeNow" | "abandon" | "hasTwoLinks"> {
+  get client(): Pick<OriginClient, "deleteConsumer" | "whenDrained" | "probeNow" | "ping" | "abandon" | "hasTwoLinks"> {
     return this.#client;
   }
 
