@@ -17,3 +17,10 @@ export const RESTORED_BROKER_STREAM = "$MQTT_broker.restored";
 export const MQTT_PUBLISH_PREFIX = "$MQTT.publish.";
 /** A push consumer with this deliver subject does the same with each message of its stream. */
 export const MQTT_FEED = "$MQTT.feed";
+
+/** The key in the metadata of the broker's stream that counts its restores. */
+export const RESTORES = "nss.restores";
+
+export function restoresOf(config: { readonly metadata?: Readonly<Record<string, string>> | undefined }): number {
+  return Number(config.metadata?.[RESTORES]) || 0;
+}

@@ -198,13 +198,13 @@ groups:
         annotations:
           summary: "Edge host {{ $labels.host }} is offline"
       - alert: StreamingHostBehind
-        expr: nss_host_oldest_seconds >= 300
+        expr: last_over_time(nss_host_oldest_seconds[2m]) >= 300
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Edge host {{ $labels.host }} is {{ $value | humanizeDuration }} behind"
       - alert: StreamingHostProblem
-        expr: nss_host_problem == 1
+        expr: last_over_time(nss_host_problem[2m]) == 1
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -29,9 +29,10 @@ const list: Verb = {
     const hosts = reply.hosts.sort(byName);
     const rows = hosts.map((host) => {
       const { name, release, backlog = "", devices = "", disk_free: free } = host;
-      return [name, release, backlog, devices, free === undefined ? "" : formatBytes(free), stateOf(host)];
+      const reported = `${goDuration(nanosFromMillis(1_000 * host.age_seconds))} ago`;
+      return [name, release, backlog, devices, free === undefined ? "" : formatBytes(free), reported, stateOf(host)];
     });
-    const text = table(["HOST", "RELEASE", "BACKLOG", "DEVICES", "FREE DISK", "STATE"], rows);
+    const text = table(["HOST", "RELEASE", "BACKLOG", "DEVICES", "FREE DISK", "REPORTED", "STATE"], rows);
     call.tell(hosts, rows.length === 0 ? "no host has reported its status" : text);
   },
 };

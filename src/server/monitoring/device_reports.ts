@@ -11,7 +11,7 @@ const NAMED_MAX = 3;
 const TEXTS: Readonly<Record<TroubleKind, readonly [cause: string, remedy: string]>> = {
   shared_id: ["Several devices keep taking a client id from each other", "Give each device its own client id."],
   denied_publish: [
-    "Publishes are dropped, and before MQTT 5 the device is not told",
+    "Publishes are denied. Before MQTT 5 the device is not told, so they are lost",
     "Correct the device's topic, or allow it in acl_file or the user's permissions, and reload.",
   ],
   oversized: ["Packets are too large", "Send smaller messages, or raise max_payload."],

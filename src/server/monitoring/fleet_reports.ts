@@ -36,7 +36,8 @@ export function diagnoseFleet({ mqtt }: Monitored, isIncluded: (account: string)
   if (behind.length > 0) {
     const backlog = ({ status }: FleetHost) => ` (${status?.backlog ?? 0} messages)`;
     const [one, several] = ["is", "are"].map((verb) => `${verb} more than ${BEHIND_SECONDS / 60} minutes behind`);
-    const remedy = `Wait if ${LIST} shows that the backlogs shrink. Otherwise the line is slower than the devices.`;
+    const remedy =
+      `Wait if ${LIST} shows that the backlogs shrink. Otherwise the line is too slow, or the host reports why.`;
     add("host_behind", "warning", `${hostsText(behind, one ?? "", several ?? "", backlog)}.`, remedy);
   }
   for (const [code, hosts] of hostsByCode(online).entries().take(CODES_MAX)) {

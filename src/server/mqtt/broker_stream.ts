@@ -1,4 +1,5 @@
 /** Finds or creates the stream that holds an account's MQTT state. */
+import { RESTORES, restoresOf } from "../../protocol/mqtt_names.ts";
 import { assert } from "../../protocol/assert.ts";
 import { versionOf } from "../../protocol/features.ts";
 import { readStreamConfig, type StreamConfig } from "../../protocol/jetstream/mod.ts";
@@ -32,7 +33,8 @@ export async function openStream(deps: AccountDependencies): Promise<IndexedChan
   if (present === undefined && state.streams.has(loadingName(STREAM_NAME))) {
     throw new StreamUnusable("unreadable", "it is being restored");
   }
-  const config = configOf(deps);
+  const [usual, restores] = [configOf(deps), restoresOf(present?.stream.config ?? {})];
+  const config = restores === 0 ? usual : { ...usual, metadata: { ...usual.metadata, [RESTORES]: String(restores) } };
   // A restore gives the stream a subject, and an update may have given it limits that would remove records.
   if (present === undefined || !isSuitable(present.stream.config)) {
     const channel = present?.name ?? channelNameFor(state, config);

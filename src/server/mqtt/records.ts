@@ -74,6 +74,8 @@ export interface BridgeRecord {
   readonly filters: readonly string[];
   /** Whether a remote has ever accepted it. */
   readonly hasConnected?: boolean;
+  /** The stream's number of restores when the remote last held no packet identifier: see `bridges/stale_ids.ts`. */
+  readonly inStepAt?: number | undefined;
 }
 
 /** A message of a stream that a bridge has copied into its queue. The times are decimal, and identify both. */

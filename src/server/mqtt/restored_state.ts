@@ -138,7 +138,8 @@ class Merge {
       if (fields !== undefined) stored.set(fields.filter, fields);
     }
     if (!this.#exists()) return undefined;
-    const session = newSession(log.next, { ...record, sent: 0 }, new Queue(this.#parts, log.next), timeOffset);
+    const bridge = record.bridge && { ...record.bridge, inStepAt: undefined };
+    const session = newSession(log.next, { ...record, sent: 0, bridge }, new Queue(this.#parts, log.next), timeOffset);
     for (const fields of stored.values()) {
       const filter = parseFilter(fields.filter);
       if (filter === undefined) continue;

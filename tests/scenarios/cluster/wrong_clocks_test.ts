@@ -1,18 +1,15 @@
 /** Wrong clocks end no lifetime early, and prolong none for ever. Every kind of lifetime is tried in each situation. */
 import assert from "node:assert/strict";
-import type { Command, CommandIo } from "../../../src/commands/command.ts";
 import { backup } from "../../../src/commands/operator/backup/backup.ts";
 import { restore } from "../../../src/commands/operator/backup/restore.ts";
-import { silentLog } from "../../../src/ports/log.ts";
 import { nanosFromMillis } from "../../../src/protocol/units.ts";
 import { ClusterTime } from "../../../src/server/replica/cluster_time.ts";
 import { MemoryFiles } from "../../support/virtual/memory_files.ts";
 import { RELEASES } from "../../../scripts/releases.ts";
 import { hasRelease } from "../../support/releases.ts";
 import { loadRelease } from "../../support/virtual/released_program.ts";
+import { operate } from "../../support/mqtt/backup_commands.ts";
 import { MqttSite, type SiteNode, siteTest } from "../../support/mqtt/mqtt_site.ts";
-import { SocketProcess } from "../../support/virtual/socket_net.ts";
-import { ProcessClock } from "../../support/virtual/virtual_clock.ts";
 import { DISK, diskTest, DiskUser } from "../full_disks/disk_user.ts";
 import { ask, HUB, startEdge } from "../operations/edge_site.ts";
 import "../../../src/server/admin/mod.ts";
@@ -164,26 +161,6 @@ for (const nodes of [1, 3] as const) {
       });
     }
   }
-}
-
-/** Runs the command on a host with the right time, and returns what it has reported. */
-async function operate(site: MqttSite, files: MemoryFiles, command: Command, ...args: string[]): Promise<string> {
-  const clock = new ProcessClock(site.clock);
-  const network = new SocketProcess(site.net, "operator", "10.2.0.1", clock);
-  let [reported, isDone] = ["", false];
-  const io = {
-    files,
-    print: () => {},
-    printError: (text: string) => reported += text,
-    interrupted: () => new Promise(() => {}),
-    environment: () => undefined,
-    systemWith: () => ({ clock, random: site.random.fork(), files, network, log: silentLog }),
-  } as unknown as CommandIo;
-  // A server imports its admin commands when the first one arrives.
-  void site.until(() => (site.awaitsImports = true) && isDone);
-  const all = ["/backup", ...args, "-nats_server", `nats://${site.leader!.host}:4222`];
-  assert.equal(await command.run(all, io).finally(() => isDone = true), 0);
-  return reported;
 }
 
 /** Begins every lifetime under wrong clocks, backs up, and replaces all nodes by empty ones with right clocks. */

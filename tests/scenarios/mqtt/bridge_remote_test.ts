@@ -248,7 +248,7 @@ siteTest("a dropped message that the remote may hold is released, also after a r
   remote.listener.close();
   await site.nodes[0]!.restart();
   await publishAll(site, ...Array.from({ length: 50 }, (_, i) => `s/a ${i + 1}`));
-  const wire = await (await ScriptedRemote.listen(site)).accept();
+  const wire = await (await ScriptedRemote.listen(site)).accept({ sessionPresent: true });
   assert.equal((await wire.next("pubrel")).messageId, messageId);
   assert.notEqual(textOf(await wire.next("publish")), "gw/s/a 0");
 });

@@ -24,11 +24,12 @@ export class ScriptedRemote {
     return new ScriptedRemote(await process.listen({ host: HOST, port }));
   }
 
-  /** Replies to the next CONNECT, by default with a session that is present. */
+  /** Replies to the next CONNECT, by default with a session that is present from the second on. */
   async accept(connack: object = {}, version: 4 | 5 = 5): Promise<MqttWire> {
     const wire = new MqttWire((await this.listener.accept())!, version);
+    const sessionPresent = this.connect !== undefined;
     this.connect = await wire.next("connect");
-    wire.send({ cmd: "connack", sessionPresent: true, reasonCode: 0, returnCode: 0, ...connack });
+    wire.send({ cmd: "connack", sessionPresent, reasonCode: 0, returnCode: 0, ...connack });
     return wire;
   }
 }

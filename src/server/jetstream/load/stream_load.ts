@@ -1,4 +1,5 @@
 /** One load of a stream: batches its messages into log entries, and then makes the stream visible. */
+import { BROKER_STREAM, RESTORES, restoresOf } from "../../../protocol/mqtt_names.ts";
 import type { Log } from "../../../ports/log.ts";
 import { assert } from "../../../protocol/assert.ts";
 import type { StampClocks } from "../../../protocol/carried_ages.ts";
@@ -120,7 +121,10 @@ export class StreamLoad {
     this.#isTrusted = isTrusted;
     this.#indexed = indexed;
     this.#isExact = allSupport(deps.journal, Feature.exactLoads);
-    this.config = config;
+    // A bridge must find out that its session is older than the remote's.
+    this.config = config.name === BROKER_STREAM
+      ? { ...config, metadata: { ...config.metadata, [RESTORES]: String(restoresOf(config) + 1) } }
+      : config;
     this.created = deps.clock.wall();
     this.#sources = new SourcePositions(config.sources ?? []);
   }

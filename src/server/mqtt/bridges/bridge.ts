@@ -55,6 +55,7 @@ export class Bridge {
       sending: new SendState(context),
       receiving: new Obstacle(random, LONGEST_REPEAT_DELAY),
       isSubscribed: false,
+      freed: 0,
     };
     this.#dialing = new Obstacle(random, LONGEST_DELAY);
     this.#limit = session.limit = new BridgeLimit(context);

@@ -21,6 +21,7 @@ import { Peer } from "../session.ts";
 import { type BridgeContext, type Obstacle, shownTopic, type Terms } from "./context.ts";
 import { Receiver } from "./receiver.ts";
 import { Sender, type SendState } from "./sender.ts";
+import { isInStep, StaleIds } from "./stale_ids.ts";
 import { offlineStatus, StatusSender } from "./status_sender.ts";
 import { Wire, type WireOwner } from "./wire.ts";
 
@@ -40,6 +41,8 @@ export interface LineState {
   readonly receiving: Obstacle;
   /** Whether the remote is known to have the subscriptions, if it still has the session. */
   isSubscribed: boolean;
+  /** How far {@link StaleIds} has come. */
+  freed: number;
 }
 
 export interface LineEnd extends BridgeProblem {
@@ -61,6 +64,7 @@ export class Line implements WireOwner {
   #sender: Sender | undefined;
   #receiver: Receiver | undefined;
   #status: StatusSender | undefined;
+  #staleIds: StaleIds | undefined;
   #end: LineEnd | undefined;
   #farewell: Verdict | undefined;
   /** The remote filters whose SUBSCRIBE or UNSUBSCRIBE has no reply yet, by packet identifier. */
@@ -88,7 +92,7 @@ export class Line implements WireOwner {
   }
 
   get awaitedBytes(): number {
-    return this.#sender?.awaitedBytes || this.#requested.size;
+    return this.#sender?.awaitedBytes || this.#requested.size || Number(this.#staleIds?.isAwaiting ?? 0);
   }
 
   get obstacles(): BridgeProblem[] {
@@ -96,7 +100,7 @@ export class Line implements WireOwner {
     return [...this.#refused].map(([filter, verdict]) => ({
       cause: `The remote refuses its subscription to ${shownTopic(filter)}: ${verdictText(verdict)}.`,
       remedy: "Let the bridge's user subscribe to that filter at the remote.",
-    })).concat(ofStatus ?? []);
+    })).concat(ofStatus ?? [], this.#staleIds?.problem ?? []);
   }
 
   /** Resolves when the connection has ended. */
@@ -140,7 +144,8 @@ export class Line implements WireOwner {
     if (this.#receiver?.isRefusing === false && now - this.#began > REPEAT_TIMEOUT) this.#state.receiving.clear();
     this.#wire.maintain(this);
     this.#sender?.maintain();
-    this.#status?.maintain();
+    // A remote that holds identifiers may have no room for the status.
+    (this.#staleIds ?? this.#status)?.maintain();
     if (this.#refused.size > 0 && this.#requested.size === 0 && now - this.#subscribedAt >= SUBSCRIBE_RETRY) {
       this.#subscribe([...this.#refused.keys()], []);
     }
@@ -164,6 +169,7 @@ export class Line implements WireOwner {
       case PacketType.unsuback:
         return this.#subscribed(packet);
       default:
+        if (packet.type === PacketType.pubcomp) this.#staleIds?.completed(packet.id);
         if (packet.type === PacketType.puback && packet.id === this.#status?.id) {
           return this.#status.acknowledged(packet);
         }
@@ -211,14 +217,21 @@ export class Line implements WireOwner {
       ...{ account: parts.account, clientId: session.record.clientId, token: parts.host.uniqueId() },
       ...{ window: 0, windowBytes: WINDOW_BYTES, takesRefusals: false, isBridge: true },
     }, parts.traffic);
-    this.#sender = new Sender(this.#context, this.#state.sending, terms, this.#wire, peer);
+    const isStale = terms.qos === 2 && !isInStep(this.#context);
+    const sender = this.#sender = new Sender(this.#context, this.#state.sending, terms, this.#wire, peer, isStale);
     const receiver = this.#receiver = new Receiver(this.#context, this.#state.receiving, terms, this.#wire, peer);
     parts.schedule(() => this.#wire.isClosed ? undefined : sessions.bindBridge(session, peer));
     if (settings.status !== undefined) {
       const line = { terms, wire: this.#wire, unusedId: () => this.#unusedId() };
       this.#status = new StatusSender(this.#context, settings.status, line);
     }
-    if (!terms.isPresent) receiver.forgetReceipts();
+    if (!terms.isPresent || isStale) receiver.forgetReceipts();
+    if (isStale) {
+      this.#staleIds = new StaleIds(this.#context, { terms, wire: this.#wire, progress: this.#state }, () => {
+        this.#staleIds = undefined;
+        sender.resume();
+      });
+    }
     // With MQTT 3.1.1 each SUBSCRIBE makes the remote send its retained messages again.
     if (terms.isPresent && this.#wasSubscribed && terms.version === 4) return void (this.#state.isSubscribed = true);
     const wanted = this.#remoteFilters;

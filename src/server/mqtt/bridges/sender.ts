@@ -75,14 +75,17 @@ export class Sender {
   /** `refused`: the queue still counts the refused deliveries as in flight. `waiting`: for the delay. */
   #phase: "sending" | "refused" | "waiting";
   #pingsWithoutAck = 0;
+  #isHeld: boolean;
 
-  constructor(context: BridgeContext, state: SendState, terms: Terms, wire: Wire, peer: Peer) {
+  /** With `isHeld` nothing is published before {@link resume}. */
+  constructor(context: BridgeContext, state: SendState, terms: Terms, wire: Wire, peer: Peer, isHeld: boolean) {
+    this.#isHeld = isHeld;
     this.#context = context;
     this.#state = state;
     this.#terms = terms;
     this.#wire = wire;
     this.#peer = peer;
-    this.#phase = state.retryAt > context.parts.clock.now() ? "waiting" : "sending";
+    this.#phase = isHeld || state.retryAt > context.parts.clock.now() ? "waiting" : "sending";
     this.#setWindow();
   }
 
@@ -158,6 +161,11 @@ export class Sender {
     this.#tell("received", sequence);
   }
 
+  resume(): void {
+    this.#isHeld = false;
+    this.maintain();
+  }
+
   /** The remote has answered a ping. */
   ponged(): void {
     this.#pingsWithoutAck = this.awaitedBytes === 0 ? 0 : this.#pingsWithoutAck + 1;
@@ -186,7 +194,7 @@ export class Sender {
   maintain(): void {
     const { parts, session } = this.#context;
     if (this.#phase === "sending" || this.#inFlight.size > 0) return;
-    const isDue = parts.clock.now() >= this.#state.retryAt;
+    const isDue = !this.#isHeld && parts.clock.now() >= this.#state.retryAt;
     if (this.#phase === "waiting" && !isDue) return;
     this.#phase = "waiting";
     // The acks so far are tasks too. Without a window, the queue only forgets what it had in flight.

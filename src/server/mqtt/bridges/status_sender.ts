@@ -11,6 +11,8 @@ import type { Wire } from "./wire.ts";
 
 /** The host is examined this often, and a changed status is sent. */
 const CHECK_INTERVAL: Millis = 30_000;
+/** The end of such a backlog is reported, because the first status after an outage has it. */
+const LARGE_BACKLOG = 100;
 
 /** Returns the will's payload. */
 export function offlineStatus({ parts: { server: { release } } }: BridgeContext): Uint8Array {
@@ -72,6 +74,7 @@ export class StatusSender {
       status.findings.map(({ code, about }) => [code, about]),
       status.problems,
       isBehind(status) && status.backlog,
+      count >= LARGE_BACKLOG,
     ]);
     if (this.#sent?.gist === gist && clock.now() - this.#sent.at < STATUS_INTERVAL) return;
     this.#sent = { gist, at: clock.now() };
