@@ -18,7 +18,9 @@ function otherStoreWarnings({ streaming: { store, dir } }: Options, { system: { 
   const places = [`${own}/streaming`, ...parent === null ? [] : [parent[1] ?? "."]];
   return places.filter((place) => files.exists(`${place}/server.dat`)).map((place) =>
     `${place} holds another store, whose streams and channels this server does not serve: it uses ${own}. To serve ` +
-    `them, start with -store file -dir ${shellWord(place)}; if they are not needed, move that store's files away`
+    `them, start with -store file -dir ${shellWord(place)}; if they are not needed, move ${
+      place === `${own}/streaming` ? "that directory" : `all in it except "streaming"`
+    } away`
   );
 }
 
