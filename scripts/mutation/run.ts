@@ -9,7 +9,7 @@ import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { crc32 } from "node:zlib";
-import { LONG_FILES } from "../test.ts";
+import { readDurations } from "../test_durations.ts";
 import { COVERAGE_FILE, type TestCase } from "./harness.ts";
 import { applied, chosenTests, instrumented, type Mutant, sampleOf } from "./mutants.ts";
 import { type Target, TARGETS } from "./targets.ts";
@@ -77,8 +77,14 @@ async function withChanges<T>(
   return result;
 }
 
+/** Longer test files take no part. */
+const FILE_SECONDS = 10;
+
 async function coverageOf(target: Target, sample: readonly Mutant[]): Promise<TestCase[]> {
-  const tests = [...target.sources, ...target.tests].flatMap(testsIn).filter((file) => !LONG_FILES.includes(file));
+  const durations = readDurations();
+  const tests = [...target.sources, ...target.tests].flatMap(testsIn).filter((file) =>
+    (durations[file] ?? 0) <= FILE_SECONDS
+  );
   const change = (source: string, file: string) => instrumented(source, file, sample);
   Deno.writeTextFileSync(COVERAGE_FILE, "");
   const result = await withChanges(sample.map(({ file }) => file), change, () => run("recordCoverage", tests));
