@@ -3,8 +3,6 @@ import process from "node:process";
 import type { Durations } from "./test_selection.ts";
 
 const RECORD = new URL("../tests/durations.json", import.meta.url);
-/** Shorter files are left out of the record. */
-const RECORDED_FROM = 0.1;
 
 export function readDurations(): Durations {
   return JSON.parse(Deno.readTextFileSync(RECORD));
@@ -13,7 +11,7 @@ export function readDurations(): Durations {
 /** `log` has the lines that {@link measure} has appended. */
 export function writeDurations(log: string): void {
   const measured = (log.match(/.+/g) ?? []).map((line): [string, number] => JSON.parse(line));
-  const rows = measured.filter(([, seconds]) => seconds >= RECORDED_FROM).sort(([a], [b]) => a < b ? -1 : 1)
+  const rows = measured.sort(([a], [b]) => a < b ? -1 : 1)
     .map(([file, seconds]) => [file, Math.round(10 * seconds) / 10]);
   Deno.writeTextFileSync(RECORD, `${JSON.stringify(Object.fromEntries(rows), undefined, 2)}\n`);
 }

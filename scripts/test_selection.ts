@@ -23,17 +23,35 @@ export const INTEROP_FILES: readonly string[] = [
 /** `.ci/run` runs these against the binary or the bundle, so the `ci` suite leaves them out. They are never quick. */
 export const BINARY_FILES: readonly string[] = ["tests/scenarios/deployment_test.ts", "tests/scenarios/docs_test.ts"];
 
+/** These take minutes each, so only the `long` suite has them. CI runs their simulations with `deno task sim`. */
+export const LONG_SIMULATIONS: readonly string[] = [
+  "tests/simulation/bridges/planted_bugs_test.ts",
+  "tests/simulation/hosts/hosts_test.ts",
+  "tests/simulation/mqtt/planted_bugs_test.ts",
+  "tests/simulation/raft_simulation_test.ts",
+  "tests/simulation/servers/inheritance_test.ts",
+  "tests/simulation/servers/jetstream_simulation_test.ts",
+  "tests/simulation/servers/server_mutants_test.ts",
+  "tests/simulation/servers/server_simulation_test.ts",
+  "tests/simulation/streams/planted_bugs_test.ts",
+];
+
 /** A file is quick up to this many seconds. That keeps `deno task test` below four minutes on two cores. */
-const QUICK_SECONDS = 1.5;
+const QUICK_SECONDS = 5;
 /** A runtime takes about a second to load the server, and must compile its hot code again. */
 const RUNTIME_SECONDS = 25;
 
 export const SUITES = ["quick", "all", "long", "ci", "record"] as const;
 export type Suite = typeof SUITES[number];
 
-/** A file without a record is quick, so that a new test runs by default. */
+/** Without a record, a unit test counts as quick and any other as slow. */
+function durationOf(file: string, durations: Durations): number {
+  return durations[file] ?? (isIn(UNIT_FOLDERS, file) ? 0.5 : 3 * QUICK_SECONDS);
+}
+
 export function isQuick(file: string, durations: Durations): boolean {
-  return (durations[file] ?? 0) <= QUICK_SECONDS && !INTEROP_FILES.includes(file) && !BINARY_FILES.includes(file);
+  const isListed = [INTEROP_FILES, BINARY_FILES, LONG_SIMULATIONS].some((files) => files.includes(file));
+  return durationOf(file, durations) <= QUICK_SECONDS && !isListed;
 }
 
 /** `scales` tells whether a file runs more rounds in the long series. */
@@ -47,7 +65,7 @@ export function filesOf(
     quick: (file: string) => isQuick(file, durations) && isIn(UNIT_FOLDERS, file),
     all: (file: string) => isQuick(file, durations),
     long: (file: string) => !isQuick(file, durations) || scales(file),
-    ci: (file: string) => !isQuick(file, durations) && !BINARY_FILES.includes(file),
+    ci: (file: string) => !isQuick(file, durations) && ![...BINARY_FILES, ...LONG_SIMULATIONS].includes(file),
     record: (file: string) => !BINARY_FILES.includes(file),
   };
   return files.filter(selects[suite]);
@@ -63,7 +81,7 @@ function runsInThread(file: string): boolean {
  * neighbours, which load the same code.
  */
 export function runtimesOf(files: readonly string[], durations: Durations): string[][] {
-  const secondsOf = (group: readonly string[]) => group.reduce((sum, file) => sum + (durations[file] ?? 0.5), 0);
+  const secondsOf = (group: readonly string[]) => group.reduce((sum, file) => sum + durationOf(file, durations), 0);
   const groups: string[][] = [];
   for (const file of files.filter(runsInThread).sort()) {
     const last = groups.at(-1);

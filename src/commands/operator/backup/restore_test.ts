@@ -44,6 +44,7 @@ async function failing(
       state: undefined,
       largest: 0,
       method: "plain" as const,
+      times: {},
     }];
   }));
   const backup = backupOfEmptyChannels();
