@@ -312,7 +312,7 @@ const raisedBy: Readonly<Record<string, readonly string[]>> = {
   StreamingServerAlarm: ['nss_problem{code="alarm",about="server"} 1'],
   StreamingDurableBehind: ['nss_durable_lag_seconds{channel="foo",durable_name="d"} 700'],
   StreamingDurableMissedMessages: [
-    'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="a"} 0x9 5x50',
+    'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="a"} 0x9 stale',
     'nss_durable_missed_msgs_total{channel="foo",durable_name="d",instance="b"} _x9 5x50',
   ],
   StreamingQueueMissedMessages: ['nss_stream_missed_msgs_total{stream="JOBS"} _x9 5x50'],

@@ -33,6 +33,7 @@ const CI_SEEDS: Readonly<Record<string, number>> = {
   edge: 40,
   reads: 100,
   origins: 30,
+  bridges: 30,
 };
 const CI_MINUTES = 4;
 
