@@ -145,9 +145,12 @@ scenario("a user makes no copy of a denied payload, and gets no backup that look
   await assert.rejects(device.client.publishAsync("public/s", "", { qos: 1, properties }), /Not authorized/);
 
   const ends = await watch(logger, "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE.S");
-  const chunks = await watch(logger, "_INBOX.backup");
+  const chunks = new Set<string>();
+  logger.subscribe("_INBOX.backup", {
+    callback: (_, chunk) => void chunks.add(`${chunk.headers?.code} ${chunk.data.length}`),
+  });
   await api(logger, "STREAM.SNAPSHOT.S", { deliver_subject: "_INBOX.backup" });
   await eventually(() => ends[0], "the end of the backup");
-  assert.deepEqual(chunks, ["_INBOX.backup "], "only a status arrives");
+  assert.deepEqual([...chunks], ["403 0"], "only the error arrives");
   await fixture.servers[0]!.line(/a reply with "secret.pin" is withheld/);
 });
