@@ -11,7 +11,8 @@ import { type Scenario, scenario } from "../support/scenario.ts";
 import { serverInProcess } from "../support/server_in_process.ts";
 
 const mosquitto = findProgram("mosquitto", { remedy: "install Debian's package mosquitto" });
-const natsServer = findProgram("nats-server", { variable: "NATS_SERVER" });
+// QoS 2 needs nats-server 2.10, and a distribution can have an older one.
+const natsServer = Deno.env.get("NATS_ORACLE") ?? findProgram("nats-server", { variable: "NATS_SERVER" });
 const COUNT = 300;
 const FILTERS = 'client_id: gw, prefix: "gw/", out: "sensors/#", in: "commands/#"';
 const ANY_PORT = 'listen: "127.0.0.1:-1"';
