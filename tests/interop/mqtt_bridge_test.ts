@@ -22,6 +22,8 @@ interface Remote {
   /** What the bridge logs, and the settings that it needs for QoS 2. */
   readonly terms: RegExp;
   readonly settings?: string;
+  /** A kill of the edge host can repeat the readings in flight: see the limits in docs/bridges.md. */
+  readonly mayRepeat?: boolean;
   config(port: number): string;
 }
 
@@ -37,7 +39,13 @@ const REMOTES: Readonly<Record<string, Remote>> = {
     config: (port) =>
       `listener ${port} 127.0.0.1\nallow_anonymous true\npersistence true\nuser root\nset_tcp_nodelay true\n`,
   },
-  "nats-server": { command: natsServer, terms: /MQTT 3.1.1 and QoS 2/, settings: "qos: 2", config: ofNats },
+  "nats-server": {
+    command: natsServer,
+    terms: /MQTT 3.1.1 and QoS 2/,
+    settings: "qos: 2",
+    mayRepeat: true,
+    config: ofNats,
+  },
 };
 
 const numbered = (topic: string) => Array.from({ length: COUNT }, (_, i) => `${topic} ${i}`);
@@ -48,55 +56,66 @@ async function publishAll(fixture: Scenario, url: string, texts: readonly string
   await client.endAsync();
 }
 
-for (const [name, { command, terms, settings = "", config }] of Object.entries(REMOTES)) {
-  scenario(`a bridge to ${name} carries each message once, through an outage and a kill`, async (fixture) => {
-    const port = freePort(), remoteUrl = `mqtt://127.0.0.1:${port}`;
-    await using line = new HttpProxy();
-    const bridge = `url: "${remoteUrl}", proxy { url: "${line.url}" }, ${FILTERS}\n${settings}`;
-    Deno.writeTextFileSync(`${fixture.folder}/hub.conf`, config(port));
-    Deno.writeTextFileSync(
-      `${fixture.folder}/edge.conf`,
-      `${ANY_PORT}, jetstream { store_dir: edge }, mqtt { ${ANY_PORT}, bridges { hub { ${bridge} } } }`,
-    );
-    const session = { protocolVersion: 4, clean: false } as const;
-    const connectReader = () =>
-      eventually(
-        () => connectDevice(fixture, remoteUrl, { ...session, clientId: "reader" }).catch(() => undefined),
-        name,
+for (const [name, { command, terms, settings = "", mayRepeat, config }] of Object.entries(REMOTES)) {
+  scenario(
+    `a bridge to ${name} carries each message ${mayRepeat ? "in order" : "once"}, through an outage and a kill`,
+    async (fixture) => {
+      const port = freePort(), remoteUrl = `mqtt://127.0.0.1:${port}`;
+      await using line = new HttpProxy();
+      const bridge = `url: "${remoteUrl}", proxy { url: "${line.url}" }, ${FILTERS}\n${settings}`;
+      Deno.writeTextFileSync(`${fixture.folder}/hub.conf`, config(port));
+      Deno.writeTextFileSync(
+        `${fixture.folder}/edge.conf`,
+        `${ANY_PORT}, jetstream { store_dir: edge }, mqtt { ${ANY_PORT}, bridges { hub { ${bridge} } } }`,
       );
-    const startRemote = () => fixture.launch(["-c", "hub.conf"], command ? { command: [command] } : {});
-    const startEdge = () => fixture.launch(["-c", "edge.conf"]).ready();
-    const remote = startRemote();
-    const first = await connectReader();
-    await first.client.subscribeAsync("gw/sensors/#", { qos: 2 });
-    let edge = await startEdge();
-    await edge.line(terms);
-    const door = await connectDevice(fixture, await mqttUrlOf(edge), { ...session, clientId: "door" });
-    await door.client.subscribeAsync("commands/door", { qos: 2 });
-    // A command that crosses shows that the bridge has subscribed.
-    await door.client.subscribeAsync("commands/probe", { qos: 0 });
-    await eventually(() => (first.client.publish("gw/commands/probe", ""), door.inbox[0]), "the subscription");
-    await Promise.all([door.client.endAsync(), first.client.endAsync()]);
+      const session = { protocolVersion: 4, clean: false } as const;
+      const connectReader = () =>
+        eventually(
+          () => connectDevice(fixture, remoteUrl, { ...session, clientId: "reader" }).catch(() => undefined),
+          name,
+        );
+      const startRemote = () => fixture.launch(["-c", "hub.conf"], command ? { command: [command] } : {});
+      const startEdge = () => fixture.launch(["-c", "edge.conf"]).ready();
+      const remote = startRemote();
+      const first = await connectReader();
+      await first.client.subscribeAsync("gw/sensors/#", { qos: 2 });
+      let edge = await startEdge();
+      await edge.line(terms);
+      const door = await connectDevice(fixture, await mqttUrlOf(edge), { ...session, clientId: "door" });
+      await door.client.subscribeAsync("commands/door", { qos: 2 });
+      // A command that crosses shows that the bridge has subscribed.
+      await door.client.subscribeAsync("commands/probe", { qos: 0 });
+      await eventually(() => (first.client.publish("gw/commands/probe", ""), door.inbox[0]), "the subscription");
+      await Promise.all([door.client.endAsync(), first.client.endAsync()]);
 
-    line.refuses = true;
-    line.cut();
-    await publishAll(fixture, await mqttUrlOf(edge), numbered("sensors/pump"));
-    await publishAll(fixture, remoteUrl, numbered("gw/commands/door"));
-    await edge.kill();
-    await remote.terminate();
-    startRemote();
-    const reader = await connectReader();
-    line.refuses = false;
-    edge = await startEdge();
-    const early = await reader.take(COUNT / 10);
-    await edge.kill();
-    edge = await startEdge();
-    assert.deepEqual([...early, ...await reader.take(COUNT - early.length)], numbered("gw/sensors/pump"));
-    const back = await connectDevice(fixture, await mqttUrlOf(edge), { ...session, clientId: "door" });
-    assert.deepEqual(await back.take(COUNT), numbered("commands/door"));
-    await publishAll(fixture, await mqttUrlOf(edge), ["sensors/pump last"]);
-    assert.deepEqual(await reader.take(1), ["gw/sensors/pump last"]);
-  }, { ignore: command === undefined });
+      line.refuses = true;
+      line.cut();
+      await publishAll(fixture, await mqttUrlOf(edge), numbered("sensors/pump"));
+      await publishAll(fixture, remoteUrl, numbered("gw/commands/door"));
+      await edge.kill();
+      await remote.terminate();
+      startRemote();
+      const reader = await connectReader();
+      line.refuses = false;
+      edge = await startEdge();
+      const early = await reader.take(COUNT / 10);
+      await edge.kill();
+      edge = await startEdge();
+      const readings = [...early];
+      const takeUpTo = async (count: number) => {
+        while (readings.length < count) {
+          readings.push(...(await reader.take(1)).filter((each) => !mayRepeat || !readings.includes(each)));
+        }
+        return readings;
+      };
+      assert.deepEqual(await takeUpTo(COUNT), numbered("gw/sensors/pump"));
+      const back = await connectDevice(fixture, await mqttUrlOf(edge), { ...session, clientId: "door" });
+      assert.deepEqual(await back.take(COUNT), numbered("commands/door"));
+      await publishAll(fixture, await mqttUrlOf(edge), ["sensors/pump last"]);
+      assert.equal((await takeUpTo(COUNT + 1)).at(-1), "gw/sensors/pump last");
+    },
+    { ignore: command === undefined },
+  );
 }
 
 const files = (name: string) =>
